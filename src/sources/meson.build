@@ -80,6 +80,7 @@ sources_files = files(
   'runner/observer.c',
   'runner/outbox.c',
   'runner/outbox_contention.c',
+  'runner/outbox_waits.c',
   'runner/reader.c',
   'runner/remap.c',
   'runner/request.c',

@@ -30,8 +30,14 @@ static void check_receipts(struct span input) {
     struct outbox_receipts *r = receipts_new();
     receipts_load(r, pages, 2);
     struct receipt_page page;
-    for (uint64_t n = receipts_first(r); n < receipts_end(r); n = receipts_write_page(r, n, &page))
-        assert(receipts_contain(r, receipts_at(r, n)));
+    for (uint64_t n = receipts_first(r); n < receipts_end(r);)
+        n = receipts_write_page(r, n, &page);
+    struct buf keys = {.max = SIZE_MAX};
+    receipts_list(r, &keys);
+    const struct outbox_key *key = (const void *)keys.p;
+    for (size_t i = 0; i < keys.n / sizeof *key; i++)
+        assert(key[i].digest == 0 || receipts_contain(r, key[i]));
+    buf_release(&keys);
     receipts_free(r);
 }
 

@@ -7,6 +7,7 @@ static unsigned segment_bytes;
 #include "base/le.h"
 #include "engine/outbox.h"
 #include "engine/sources.h"
+#include "sources/runner/outbox_waits.h"
 
 #define NAME span_str("shop")
 #define GOOD "{\"payload\":\"good\",\"headers\":{\"h\":1}}"
@@ -17,9 +18,7 @@ static struct rig rig;
 static struct outbox_batch batch;
 
 static struct outbox_key key_of(uint64_t number) {
-    struct outbox_key key = {.id = (int64_t)number};
-    le_put64(key.uuid, number);
-    return key;
+    return (struct outbox_key){.id = (int64_t)number, .digest = -(int64_t)number};
 }
 
 static void begin_with(unsigned bytes) {
@@ -37,7 +36,8 @@ static void begin(void) {
 
 static void add_row(uint64_t number, const char *queue, struct span text) {
     struct outbox_row *row = &batch.rows[batch.count];
-    *row = (struct outbox_row){key_of(number), rig.now, span_str(queue), .text = text};
+    *row = (struct outbox_row){
+        .key = key_of(number), .created_at = rig.now, .queue = span_str(queue), .text = text};
     outbox_row_parse(row, PAYLOAD_MAX);
     batch.outcomes[batch.count++] = OUTBOX_UNDECIDED;
 }
@@ -85,9 +85,66 @@ static void the_latest_receipts_survive_restarts_and_the_oldest_are_replaced(voi
     CHECK_EQ(receipts_end(r), total);
     for (uint64_t n = 0; n < total; n++)
         CHECK(receipts_contain(r, key_of(n)) == (n >= receipts_first(r)));
-    CHECK_EQ(receipts_at(r, total - 1).id, total - 1);
+    struct buf keys = {.max = SIZE_MAX};
+    receipts_list(r, &keys);
+    const struct outbox_key last = key_of(total - 1);
+    CHECK_EQ(keys.n, (total - receipts_first(r)) * sizeof last);
+    CHECK(memcmp(keys.p + keys.n - sizeof last, &last, sizeof last) == 0);
+    buf_release(&keys);
     receipts_free(r);
     rig_end(&rig);
+}
+
+static void a_receipt_of_release_0_9_is_still_recognized(void) {
+    uint8_t page[8 + 8 + OUTBOX_UUID_BYTES] = {0};
+    le_put64(page + 8, 7);
+    page[sizeof page - 1] = 9;
+    struct outbox_receipts *r = receipts_new();
+    receipts_load(r, &(struct span){page, sizeof page}, 1);
+    struct buf keys = {.max = SIZE_MAX};
+    receipts_list(r, &keys);
+    const struct outbox_key expected = {.id = 7, .uuid[OUTBOX_UUID_BYTES - 1] = 9};
+    CHECK(span_equal(buf_span(&keys), span_of(&expected, sizeof expected)));
+
+    receipts_add(r, key_of(8));
+    struct outbox_row row = {.key.id = 7, .uuid[OUTBOX_UUID_BYTES - 1] = 9};
+    CHECK(receipts_contain_legacy(r, &row));
+    row.key.id++;
+    CHECK(!receipts_contain_legacy(r, &row));
+    buf_release(&keys);
+    receipts_free(r);
+}
+
+enum { SECOND = 1000, HOUR = 3600 * SECOND };
+
+/* For how many seconds of an hour is the table overdue, if a row arrives each second, and waits for `wait_seconds`? */
+static int64_t count_overdue_seconds(int64_t wait_seconds) {
+    struct outbox_waits waits = {0};
+    int64_t count = 0;
+    for (int64_t now = 0; now < HOUR; now += SECOND) {
+        const int64_t id = now / SECOND;
+        count += now - waits_update(&waits, now, id - wait_seconds, id) >= 300 * SECOND;
+    }
+    return count;
+}
+
+static void a_moving_backlog_is_overdue_only_if_its_rows_wait_for_five_minutes(void) {
+    CHECK_EQ(count_overdue_seconds(299), 0);
+    CHECK_EQ(count_overdue_seconds(310), 3300);
+    CHECK_EQ(count_overdue_seconds(1000), 3300);
+}
+
+static void a_stuck_row_keeps_its_age_while_others_pass(void) {
+    struct outbox_waits waits = {0};
+    for (int64_t now = SECOND; now < HOUR; now += SECOND)
+        CHECK_EQ(waits_update(&waits, now, 1, now % (3 * SECOND) == 0 ? 1 : now), SECOND);
+}
+
+static void rows_after_a_restart_of_the_sequence_are_new(void) {
+    struct outbox_waits waits = {0};
+    waits_update(&waits, SECOND, 9000, 9005);
+    waits_update(&waits, 2 * SECOND, 1, 5);
+    CHECK_EQ(waits_update(&waits, 3 * SECOND, 6, 10), 3 * SECOND);
 }
 
 static void a_repeated_row_is_stored_once(void) {
@@ -184,6 +241,10 @@ static void an_old_node_prevents_an_outbox(void) {
 int main(void) {
     RUN(a_uuid_survives_its_text);
     RUN(the_latest_receipts_survive_restarts_and_the_oldest_are_replaced);
+    RUN(a_receipt_of_release_0_9_is_still_recognized);
+    RUN(a_moving_backlog_is_overdue_only_if_its_rows_wait_for_five_minutes);
+    RUN(a_stuck_row_keeps_its_age_while_others_pass);
+    RUN(rows_after_a_restart_of_the_sequence_are_new);
     RUN(a_repeated_row_is_stored_once);
     RUN(the_largest_rows_fit_the_smallest_segment);
     RUN(a_letter_remains_a_row_after_a_start_from_a_checkpoint);

@@ -1,4 +1,5 @@
-/* A page is the number of its first receipt (8 bytes), and the id (8) and the uuid (16) of each. */
+/* A page is the number of its first receipt (8 bytes), followed by the receipts. Each has the row's id (8), and either DIGEST_TAG (8) and
+ * the digest (8), or the uuid (16) if release 0.9 wrote it. */
 #include "model/outbox/receipts.h"
 
 #include "base/hash.h"
@@ -10,14 +11,19 @@
 #include <sys/param.h>
 
 enum { CAPACITY = RECEIPT_PAGES * RECEIPT_PAGE_ROWS };
-enum { HEADER_BYTES = 8, KEY_BYTES = 8 + OUTBOX_UUID_BYTES };
-_Static_assert(sizeof(struct outbox_key) == KEY_BYTES, "keys are hashed and compared as bytes");
+enum { HEADER_BYTES = 8, TAG_BYTES = 8 };
+#define DIGEST_TAG "\0digest\0"
+
+/* As in a page. */
+struct receipt {
+    uint8_t id[8], value[OUTBOX_UUID_BYTES];
+};
 
 /* Receipt n is item n % CAPACITY + 1 of the index. */
 struct outbox_receipts {
     uint64_t first, end;
     struct hash_index by_key;
-    struct outbox_key keys[CAPACITY];
+    struct receipt items[CAPACITY];
     uint32_t links[CAPACITY];
 };
 
@@ -25,12 +31,23 @@ static uint32_t item_of(uint64_t number) {
     return (uint32_t)(number % CAPACITY) + 1;
 }
 
-static uint64_t hash_key(const struct outbox_key *key) {
-    return hash64(span_of(key, sizeof *key), 0);
+static struct receipt receipt_of(struct outbox_key key) {
+    struct receipt receipt = {.value = DIGEST_TAG};
+    le_put64(receipt.id, (uint64_t)key.id);
+    le_put64(receipt.value + TAG_BYTES, (uint64_t)key.digest);
+    return receipt;
+}
+
+static bool has_digest(const struct receipt *receipt) {
+    return memcmp(receipt->value, DIGEST_TAG, TAG_BYTES) == 0;
+}
+
+static uint64_t hash_receipt(const struct receipt *receipt) {
+    return hash64(span_of(receipt, sizeof *receipt), 0);
 }
 
 static uint64_t hash_item(void *r, uint32_t item) {
-    return hash_key(&((struct outbox_receipts *)r)->keys[item - 1]);
+    return hash_receipt(&((struct outbox_receipts *)r)->items[item - 1]);
 }
 
 static uint32_t *link_of(void *r, uint32_t item) {
@@ -56,22 +73,49 @@ uint64_t receipts_end(const struct outbox_receipts *r) {
     return r->end;
 }
 
-struct outbox_key receipts_at(const struct outbox_receipts *r, uint64_t number) {
-    return r->keys[number % CAPACITY];
+void receipts_list(const struct outbox_receipts *r, struct buf *out) {
+    for (uint64_t n = r->first; n < r->end; n++) {
+        const struct receipt *receipt = &r->items[n % CAPACITY];
+        struct outbox_key key = {.id = (int64_t)le_get64(receipt->id)};
+        if (has_digest(receipt))
+            key.digest = (int64_t)le_get64(receipt->value + TAG_BYTES);
+        else
+            memcpy(key.uuid, receipt->value, sizeof key.uuid);
+        buf_add(out, &key, sizeof key);
+    }
 }
 
-bool receipts_contain(const struct outbox_receipts *r, struct outbox_key key) {
-    for (uint32_t i = hash_index_first(&r->by_key, hash_key(&key)); i != 0; i = r->links[i - 1])
-        if (memcmp(&r->keys[i - 1], &key, sizeof key) == 0)
+static bool contains(const struct outbox_receipts *r, const struct receipt *wanted) {
+    for (uint32_t i = hash_index_first(&r->by_key, hash_receipt(wanted)); i != 0;
+         i = r->links[i - 1])
+        if (memcmp(&r->items[i - 1], wanted, sizeof *wanted) == 0)
             return true;
     return false;
 }
 
-void receipts_add(struct outbox_receipts *r, struct outbox_key key) {
+bool receipts_contain(const struct outbox_receipts *r, struct outbox_key key) {
+    const struct receipt wanted = receipt_of(key);
+    return contains(r, &wanted);
+}
+
+bool receipts_contain_legacy(const struct outbox_receipts *r, const struct outbox_row *row) {
+    if (r->first == r->end || has_digest(&r->items[r->first % CAPACITY]))
+        return false;
+    struct receipt wanted;
+    le_put64(wanted.id, (uint64_t)row->key.id);
+    memcpy(wanted.value, row->uuid, sizeof wanted.value);
+    return !outbox_uuid_is_zero(row->uuid) && contains(r, &wanted);
+}
+
+static void add_receipt(struct outbox_receipts *r, struct receipt receipt) {
     if (r->end - r->first == CAPACITY)
         hash_index_remove(&r->by_key, item_of(r->first++));
-    r->keys[r->end % CAPACITY] = key;
+    r->items[r->end % CAPACITY] = receipt;
     hash_index_add(&r->by_key, item_of(r->end++));
+}
+
+void receipts_add(struct outbox_receipts *r, struct outbox_key key) {
+    add_receipt(r, receipt_of(key));
 }
 
 /* -- pages ------------------------------------------------------------------------------------- */
@@ -84,11 +128,8 @@ uint64_t receipts_write_page(const struct outbox_receipts *r, uint64_t number,
     ret->slot[0] = (uint8_t)(slot >> 8);
     ret->slot[1] = (uint8_t)slot;
     le_put64(ret->bytes, number);
-    for (ret->size = HEADER_BYTES; number < end; number++, ret->size += KEY_BYTES) {
-        const struct outbox_key key = receipts_at(r, number);
-        le_put64(ret->bytes + ret->size, (uint64_t)key.id);
-        memcpy(ret->bytes + ret->size + 8, key.uuid, OUTBOX_UUID_BYTES);
-    }
+    for (ret->size = HEADER_BYTES; number < end; number++, ret->size += sizeof(struct receipt))
+        memcpy(ret->bytes + ret->size, &r->items[number % CAPACITY], sizeof(struct receipt));
     return end;
 }
 
@@ -105,10 +146,10 @@ void receipts_load(struct outbox_receipts *r, const struct span *pages, size_t c
         r->first = r->end = first_of_page(pages[oldest]);
     for (size_t i = 0; i < count; i++) {
         const struct span page = pages[(oldest + i) % count];
-        for (size_t at = HEADER_BYTES; at + KEY_BYTES <= page.n; at += KEY_BYTES) {
-            struct outbox_key key = {.id = (int64_t)le_get64(page.p + at)};
-            memcpy(key.uuid, page.p + at + 8, OUTBOX_UUID_BYTES);
-            receipts_add(r, key);
+        struct receipt receipt;
+        for (size_t at = HEADER_BYTES; at + sizeof receipt <= page.n; at += sizeof receipt) {
+            memcpy(&receipt, page.p + at, sizeof receipt);
+            add_receipt(r, receipt);
         }
     }
 }

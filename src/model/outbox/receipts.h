@@ -18,9 +18,13 @@ void receipts_free(struct outbox_receipts *r);
 /* The number of the oldest receipt, and that of the next one. */
 uint64_t receipts_first(const struct outbox_receipts *r);
 uint64_t receipts_end(const struct outbox_receipts *r);
-struct outbox_key receipts_at(const struct outbox_receipts *r, uint64_t number);
+
+/* Appends every struct outbox_key, oldest first. It has only its uuid if release 0.9 wrote the receipt, and otherwise only its digest. */
+void receipts_list(const struct outbox_receipts *r, struct buf *out);
 
 bool receipts_contain(const struct outbox_receipts *r, struct outbox_key key);
+/* True if release 0.9 has stored a row with this id and uuid, other than the zero UUID. */
+bool receipts_contain_legacy(const struct outbox_receipts *r, const struct outbox_row *row);
 void receipts_add(struct outbox_receipts *r, struct outbox_key key);
 
 struct receipt_page {

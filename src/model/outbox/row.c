@@ -15,6 +15,11 @@ static bool follows_hyphen(size_t byte) {
     return byte == 4 || byte == 6 || byte == 8 || byte == 10;
 }
 
+bool outbox_uuid_is_zero(const uint8_t uuid[static OUTBOX_UUID_BYTES]) {
+    static const uint8_t zero[OUTBOX_UUID_BYTES];
+    return memcmp(uuid, zero, sizeof zero) == 0;
+}
+
 bool outbox_uuid_parse(struct span text, uint8_t ret[static OUTBOX_UUID_BYTES]) {
     if (text.n != OUTBOX_UUID_SIZE - 1)
         return false;

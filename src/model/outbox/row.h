@@ -8,18 +8,22 @@
 #define OUTBOX_UUID_BYTES 16
 #define OUTBOX_UUID_SIZE 37 /* as text, with its NUL */
 
-/* Only both together identify a row: a restarted sequence reuses ids, and an ORM may write the same uuid into every row. */
+/* Identifies a row. The database computes the digest from the id, the uuid and the content: a restarted sequence reuses ids, and an ORM may
+ * write the same uuid into every row. */
 struct outbox_key {
-    int64_t id;
+    int64_t id, digest;
+    /* Zero, unless it identifies the row together with the id, even if the digest has changed or is unknown. */
     uint8_t uuid[OUTBOX_UUID_BYTES];
 };
 
+bool outbox_uuid_is_zero(const uint8_t uuid[static OUTBOX_UUID_BYTES]);
 bool outbox_uuid_parse(struct span text, uint8_t ret[static OUTBOX_UUID_BYTES]);
 void outbox_uuid_format(const uint8_t uuid[static OUTBOX_UUID_BYTES],
                         char ret[static OUTBOX_UUID_SIZE]);
 
 struct outbox_row {
     struct outbox_key key;
+    uint8_t uuid[OUTBOX_UUID_BYTES];
     int64_t created_at; /* on this server's clock; -1 until the source replaces an unusable value */
     struct span queue, text; /* the columns `queue` and `message`; borrowed */
 

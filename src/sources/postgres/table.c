@@ -1,9 +1,7 @@
 #include "sources/postgres/table.h"
 
-#include "base/be.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/number.h"
 #include "sources/postgres/connection.h"
 
 #include <inttypes.h>
@@ -23,10 +21,20 @@ enum { IDENTIFIER_BYTES_MAX = 63, BATCH_BYTES = 1024 * 1024, CLOCK_TOLERANCE_MS 
 #define CREATED_SECONDS                                                                            \
     "CASE WHEN pg_typeof(coalesce(created_at, NULL)) = 'timestamptz'::regtype THEN date_part('epoch', created_at::timestamptz) END"
 
+/* The digest of a row (README.md#receipts). PostgreSQL cannot change these functions, because hash partitions depend on their results.
+ * Receipts store the digest, so these expressions must not change either. */
+#define ROW_DIGEST                                                                                                           \
+    "hashtextextended(coalesce(message::text, '') COLLATE \"C\", hashtextextended(coalesce(queue::text, '') COLLATE \"C\", " \
+    "uuid_hash_extended(uuid::uuid, id::bigint # CASE uuid::uuid WHEN '00000000-0000-0000-0000-000000000000' "               \
+    "THEN hash_array_extended(ARRAY[created_at], 0) ELSE 0 END)))"
+/* A view may compute a column anew for each statement, as with now(). Its rows would then never match their keys. */
+#define VIEW_ROW_DIGEST "uuid_hash_extended(uuid::uuid, id::bigint)"
+
 struct outbox_table {
     struct postgres *connection;
     struct outbox_limits limits;
     struct buf name;       /* quoted */
+    const char *digest;    /* the expression for this table */
     bool is_converted;     /* a text may grow on its way to UTF-8 */
     int64_t clock_lead_ms; /* of this machine's clock over the database's */
     struct buf sql;
@@ -39,7 +47,11 @@ struct outbox_table {
     size_t row_limit;     /* of the next read */
     struct buf oversized; /* the keys of rows that reads have found too large, and now skip */
     bool is_at_end;       /* the last read has found no further rows */
-    int64_t waiting_id;   /* of the last measurement */
+
+    /* The last row that was read, and whether its uuid differed from that of the row before. */
+    int64_t last_id;
+    uint8_t last_uuid[OUTBOX_UUID_BYTES];
+    bool uuids_vary;
 };
 
 /* -- the name ---------------------------------------------------------------------------------- */
@@ -177,9 +189,7 @@ static int64_t time_at(const PGresult *result, int row, int column) {
 
 /* -- opening ----------------------------------------------------------------------------------- */
 
-static bool connect_table(struct outbox_table *t, struct source_context *context) {
-    if ((t->connection = postgres_connect(context)) == NULL)
-        return false;
+static bool choose_encoding(struct outbox_table *t) {
     const char *encoding = PQparameterStatus(t->connection->pg, "server_encoding");
     const bool holds_any_bytes = encoding != NULL && strcmp(encoding, "SQL_ASCII") == 0;
     t->is_converted = !holds_any_bytes && (encoding == NULL || strcmp(encoding, "UTF8") != 0);
@@ -191,6 +201,23 @@ static bool connect_table(struct outbox_table *t, struct source_context *context
     const bool ok = result != NULL;
     PQclear(result);
     return ok;
+}
+
+static bool choose_digest(struct outbox_table *t) {
+    buf_add_str(&t->sql, "SELECT (relkind = 'v')::int FROM pg_class WHERE oid = ");
+    postgres_add_literal(buf_span(&t->name), &t->sql);
+    buf_add_str(&t->sql, "::regclass");
+    PGresult *result = run(t, 1);
+    if (result == NULL)
+        return false;
+    t->digest = integer_at(result, 0, 0) ? VIEW_ROW_DIGEST : ROW_DIGEST;
+    PQclear(result);
+    return true;
+}
+
+static bool connect_table(struct outbox_table *t, struct source_context *context) {
+    t->connection = postgres_connect(context);
+    return t->connection != NULL && choose_encoding(t) && choose_digest(t);
 }
 
 struct outbox_table *outbox_table_open(struct source_context *context,
@@ -243,17 +270,13 @@ static void add_ids(struct buf *sql, const struct outbox_key *keys, size_t count
     buf_add_str(sql, "}'::bigint[]");
 }
 
-/* In hexadecimal: each id as 8 big-endian bytes, followed by its uuid. */
-static void add_packed_keys(struct buf *sql, const struct outbox_key *keys, size_t count) {
-    buf_add_str(sql, "decode('");
+static void add_digests(struct buf *sql, const struct outbox_key *keys, size_t count) {
+    buf_add_str(sql, "'{");
     for (size_t i = 0; i < count; i++) {
-        char hex[2 * sizeof *keys];
-        number_put_hex((uint64_t)keys[i].id, 16, hex);
-        number_put_hex(be_get64(keys[i].uuid), 16, hex + 16);
-        number_put_hex(be_get64(keys[i].uuid + 8), 16, hex + 32);
-        buf_add(sql, hex, sizeof hex);
+        buf_add_str(sql, i > 0 ? "," : "");
+        buf_add_i64(sql, keys[i].digest);
     }
-    buf_add_str(sql, "', 'hex')");
+    buf_add_str(sql, "}'::bigint[]");
 }
 
 static bool is_ascending(const struct outbox_key *keys, size_t count) {
@@ -263,25 +286,41 @@ static bool is_ascending(const struct outbox_key *keys, size_t count) {
     return count > 0;
 }
 
-/* The ids select through the index. A row matches only if its id and its uuid are those of the same key.
+/* How many ids in the range of ascending keys are not theirs. */
+static uint64_t count_gaps(const struct outbox_key *keys, size_t count) {
+    return (uint64_t)keys[count - 1].id - (uint64_t)keys[0].id - (count - 1);
+}
+
+static void add_has_id(struct buf *sql, const struct outbox_key *keys, size_t count) {
+    if (is_ascending(keys, count) && count_gaps(keys, count) == 0) {
+        buf_printf(sql, "id BETWEEN %" PRId64 " AND %" PRId64, keys[0].id, keys[count - 1].id);
+    } else {
+        buf_add_str(sql, "id IN (SELECT unnest(");
+        add_ids(sql, keys, count);
+        buf_add_str(sql, "))");
+    }
+}
+
+/* The ids select through the index, and the digest, which covers the id, decides.
  *
  * The keys of one batch are ascending. For them, a scan of the range costs PostgreSQL half as much as a lookup of each: width_bucket finds
- * the position of a row's id among the keys, and so the only key that can match. */
-static void add_is_among(struct buf *sql, const struct outbox_key *keys, size_t count) {
-    static const char row_key[] = "int8send(id::bigint) || uuid_send(uuid::uuid)";
-    if (is_ascending(keys, count)) {
-        buf_printf(sql, "id BETWEEN %" PRId64 " AND %" PRId64 " AND %s = substr(", keys[0].id,
-                   keys[count - 1].id, row_key);
-        add_packed_keys(sql, keys, count);
-        buf_add_str(sql, ", 24 * width_bucket(id::bigint, ");
+ * the position of a row's id among the keys, and so the only digest that can match. A sparse range may hold the whole backlog of a full
+ * queue, whose digests must not be computed. */
+static void add_is_among(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
+    struct buf *sql = &t->sql;
+    if (is_ascending(keys, count) && count_gaps(keys, count) <= count) {
+        buf_printf(sql, "id BETWEEN %" PRId64 " AND %" PRId64 " AND %s = (", keys[0].id,
+                   keys[count - 1].id, t->digest);
+        add_digests(sql, keys, count);
+        buf_add_str(sql, ")[width_bucket(id::bigint, ");
         add_ids(sql, keys, count);
-        buf_add_str(sql, ") - 23, 24)");
+        buf_add_str(sql, ")]");
     } else {
         buf_add_str(sql, "id = ANY (");
         add_ids(sql, keys, count);
-        buf_printf(sql, ") AND %s = ANY (ARRAY(SELECT substr(", row_key);
-        add_packed_keys(sql, keys, count);
-        buf_printf(sql, ", 24 * n - 23, 24) FROM generate_series(1, %zu) AS n))", count);
+        buf_printf(sql, ") AND %s = ANY (", t->digest);
+        add_digests(sql, keys, count);
+        buf_add_byte(sql, ')');
     }
 }
 
@@ -295,23 +334,24 @@ static void add_size(struct outbox_table *t, const char *column) {
         buf_printf(&t->sql, "coalesce(octet_length(%s::text), 0)", column);
 }
 
-/* Sizes are computed only for the rows within the limit, and OFFSET 0 makes that happen once: a jsonb value has to be converted for it.
- * The running sum ends the batch with the row that reaches BATCH_BYTES. An oversized row comes without its texts. */
+/* Only the rows within the limit are converted to text, and OFFSET 0 makes that happen once, which matters for jsonb. The running sum ends
+ * the batch with the row that reaches BATCH_BYTES. An oversized row comes without its digest and its texts. */
 static void write_select(struct outbox_table *t, const struct outbox_exclusions *excluded) {
     struct buf *sql = &t->sql;
     buf_printf(
         sql,
-        "SELECT id, uuid::uuid, " CREATED_SECONDS ", CASE WHEN fits THEN queue::text END, "
-        "CASE WHEN fits THEN message::text END, fits::int "
+        "SELECT id, uuid::uuid, " CREATED_SECONDS ", CASE WHEN fits THEN queue END, "
+        "CASE WHEN fits THEN message END, CASE WHEN fits THEN %s END "
         "FROM (SELECT *, sum(bytes * fits::int) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total "
         "FROM (SELECT *, bytes <= %zu AND ",
-        t->limits.message_bytes);
+        t->digest, t->limits.message_bytes);
     add_size(t, "queue");
     buf_printf(sql, " <= %zu AS fits FROM (SELECT *, ", t->limits.queue_bytes);
     add_size(t, "message");
     buf_printf(
         sql,
-        " AS bytes FROM (SELECT id, uuid, created_at, queue, message FROM %.*s WHERE id IS NOT NULL AND uuid IS NOT NULL",
+        " AS bytes FROM (SELECT id, uuid, created_at, queue::text, message::text "
+        "FROM (SELECT id, uuid, created_at, queue, message FROM %.*s WHERE id IS NOT NULL AND uuid IS NOT NULL",
         (int)t->name.n, t->name.p);
     if (t->oversized.n > 0) {
         buf_add_str(sql, " AND id <> ALL (");
@@ -320,7 +360,7 @@ static void write_select(struct outbox_table *t, const struct outbox_exclusions 
     }
     if (excluded->row_count > 0) {
         buf_add_str(sql, " AND NOT (");
-        add_is_among(sql, excluded->rows, excluded->row_count);
+        add_has_id(sql, excluded->rows, excluded->row_count);
         buf_add_byte(sql, ')');
     }
     for (size_t i = 0; i < excluded->queue_count; i++) {
@@ -329,7 +369,8 @@ static void write_select(struct outbox_table *t, const struct outbox_exclusions 
     }
     buf_printf(
         sql,
-        "%s ORDER BY id LIMIT %zu) AS first_rows OFFSET 0) AS sized) AS judged) AS summed WHERE total - bytes < %d OR NOT fits ORDER BY id",
+        "%s ORDER BY id LIMIT %zu) AS first_rows OFFSET 0) AS texts) AS sized) AS judged) AS summed "
+        "WHERE total - bytes < %d OR NOT fits ORDER BY id",
         excluded->queue_count > 0 ? ")" : "", t->row_limit, BATCH_BYTES);
 }
 
@@ -342,9 +383,20 @@ void outbox_table_release_rows(struct outbox_table *t) {
     t->rows = NULL;
 }
 
+/* Unless it may be the same in every row. */
+static void add_uuid_to_key(struct outbox_table *t, struct outbox_row *row) {
+    if (row->key.id != t->last_id) /* a row that was not stored is read again */
+        t->uuids_vary = !outbox_uuid_is_zero(t->last_uuid) &&
+                        memcmp(t->last_uuid, row->uuid, sizeof row->uuid) != 0;
+    if (t->uuids_vary)
+        memcpy(row->key.uuid, row->uuid, sizeof row->uuid);
+    t->last_id = row->key.id;
+    memcpy(t->last_uuid, row->uuid, sizeof row->uuid);
+}
+
 bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *excluded,
                        struct outbox_batch *ret, bool *ret_has_more) {
-    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, FITS, COLUMN_COUNT };
+    enum { ID, UUID, CREATED_AT, QUEUE, MESSAGE, DIGEST, COLUMN_COUNT };
     outbox_table_release_rows(t);
     write_select(t, excluded);
     if ((t->rows = run(t, COLUMN_COUNT)) == NULL)
@@ -354,16 +406,17 @@ bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *e
     for (int i = 0; i < returned; i++) {
         struct outbox_row *row = &ret->rows[count];
         *row = (struct outbox_row){
-            .key.id = integer_at(t->rows, i, ID),
+            .key = {.id = integer_at(t->rows, i, ID), .digest = integer_at(t->rows, i, DIGEST)},
             .created_at = PQgetisnull(t->rows, i, CREATED_AT)
                               ? -1
                               : MAX(time_at(t->rows, i, CREATED_AT) + t->clock_lead_ms, 0),
             .queue = text_at(t->rows, i, QUEUE),
             .text = text_at(t->rows, i, MESSAGE)};
-        if (!outbox_uuid_parse(text_at(t->rows, i, UUID), row->key.uuid) ||
+        if (!outbox_uuid_parse(text_at(t->rows, i, UUID), row->uuid) ||
             row->text.n > t->limits.message_bytes || row->queue.n > t->limits.queue_bytes)
             return source_fail(t->connection->context, "the database returned an unexpected row");
-        if (integer_at(t->rows, i, FITS))
+        add_uuid_to_key(t, row);
+        if (!PQgetisnull(t->rows, i, DIGEST))
             ret->outcomes[count++] = OUTBOX_UNDECIDED;
         else
             buf_add(&t->oversized, &row->key, sizeof row->key);
@@ -382,7 +435,37 @@ bool outbox_table_read(struct outbox_table *t, const struct outbox_exclusions *e
 
 static void write_on_deleted_rows(struct outbox_table *t, const char *command) {
     buf_printf(&t->sql, "%s FROM %.*s WHERE ", command, (int)t->name.n, t->name.p);
-    add_is_among(&t->sql, (const void *)t->deleting.p, t->deleting.n / sizeof(struct outbox_key));
+    add_is_among(t, (const void *)t->deleting.p, t->deleting.n / sizeof(struct outbox_key));
+}
+
+static bool receive_deleted_count(struct outbox_table *t) {
+    PGresult *result = receive(t, 0);
+    if (result == NULL)
+        return false;
+    t->deleted_count += strtoull(PQcmdTuples(result), NULL, 10);
+    PQclear(result);
+    return true;
+}
+
+/* For rows whose digest has changed, as after a migration, and for the receipts of release 0.9. */
+static bool delete_by_uuid(struct outbox_table *t) {
+    const struct outbox_key *keys = (const void *)t->deleting.p;
+    for (size_t i = 0; i < t->deleting.n / sizeof *keys; i++) {
+        if (outbox_uuid_is_zero(keys[i].uuid))
+            continue;
+        if (t->sql.n == 0)
+            buf_printf(&t->sql, "DELETE FROM %.*s WHERE (id, uuid::uuid) IN (VALUES ",
+                       (int)t->name.n, t->name.p);
+        else
+            buf_add_str(&t->sql, ", ");
+        char uuid[OUTBOX_UUID_SIZE];
+        outbox_uuid_format(keys[i].uuid, uuid);
+        buf_printf(&t->sql, "(%" PRId64 ", '%s'::uuid)", keys[i].id, uuid);
+    }
+    if (t->sql.n == 0)
+        return true;
+    buf_add_byte(&t->sql, ')');
+    return send_sql(t) && receive_deleted_count(t);
 }
 
 /* Fewer rows are deleted if some were gone already, but also if a trigger or a rule keeps them. */
@@ -412,13 +495,9 @@ bool outbox_table_await_delete(struct outbox_table *t) {
     if (!t->is_deleting)
         return true;
     t->is_deleting = false;
-    PGresult *result = receive(t, 0);
-    if (result == NULL)
-        return false;
-    const uint64_t deleted = strtoull(PQcmdTuples(result), NULL, 10);
-    PQclear(result);
-    t->deleted_count += deleted;
-    return deleted >= t->deleting.n / sizeof(struct outbox_key) || check_gone(t);
+    const uint64_t expected = t->deleted_count + t->deleting.n / sizeof(struct outbox_key);
+    return receive_deleted_count(t) &&
+           (t->deleted_count >= expected || (delete_by_uuid(t) && check_gone(t)));
 }
 
 static bool delete_some(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
@@ -453,10 +532,10 @@ void outbox_table_announce(struct outbox_table *t, bool is_reader) {
 static bool look_for_other_reader(struct outbox_table *t, bool *ret) {
     buf_printf(&t->sql,
                "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
-               "AND state_change > clock_timestamp() - interval '2 s' "
+               "AND state_change > clock_timestamp() - interval '%d ms' "
                "AND query LIKE '/* " READER_COMMENT "%" PRId64
                " as %%' AND split_part(query, ' ', 7) <> '%" PRIx64 "'",
-               t->oid, own_token());
+               OUTBOX_SIGHTING_MS, t->oid, own_token());
     PGresult *result = run(t, 1);
     if (result == NULL)
         return postgres_recover(t->connection);
@@ -467,25 +546,25 @@ static bool look_for_other_reader(struct outbox_table *t, bool *ret) {
 
 /* Needs only the index. It names every column, so that a missing one is an error. */
 static bool inspect(struct outbox_table *t, struct outbox_backlog *ret) {
-    enum { NOW, DATABASE_ID, OID, WAITING_ID, HAS_ROWS, COLUMN_COUNT };
+    enum { NOW, DATABASE_ID, OID, MIN_ID, MAX_ID, HAS_ROWS, COLUMN_COUNT };
     const int n = (int)t->name.n;
     buf_add_str(
         &t->sql,
         "SELECT date_part('epoch', clock_timestamp()), concat_ws(' ', date_part('epoch', pg_postmaster_start_time()), "
         "(SELECT oid FROM pg_database WHERE datname = current_database())), ");
     postgres_add_literal(buf_span(&t->name), &t->sql);
-    buf_printf(
-        &t->sql,
-        "::regclass::oid, coalesce((SELECT min(id) FROM %.*s WHERE id = %" PRId64
-        "), (SELECT min(id) FROM %.*s)), EXISTS (SELECT uuid::uuid, created_at, queue, message FROM %.*s)::int",
-        n, t->name.p, t->waiting_id, n, t->name.p, n, t->name.p);
+    buf_printf(&t->sql,
+               "::regclass::oid, (SELECT min(id) FROM %.*s), (SELECT max(id) FROM %.*s), "
+               "EXISTS (SELECT uuid::uuid, created_at, queue, message FROM %.*s)::int",
+               n, t->name.p, n, t->name.p, n, t->name.p);
     const int64_t sent_at = clock_now_ms();
     PGresult *result = run(t, COLUMN_COUNT);
     if (result == NULL)
         return false;
     compare_clocks(t, sent_at, time_at(result, 0, NOW));
     ret->rows = integer_at(result, 0, HAS_ROWS) ? -1 : 0;
-    t->waiting_id = ret->waiting_id = integer_at(result, 0, WAITING_ID);
+    ret->min_id = integer_at(result, 0, MIN_ID);
+    ret->max_id = integer_at(result, 0, MAX_ID);
     t->oid = integer_at(result, 0, OID);
     snprintf(ret->table_id, sizeof ret->table_id, "table %s %" PRId64,
              PQntuples(result) > 0 ? PQgetvalue(result, 0, DATABASE_ID) : "", t->oid);

@@ -8,6 +8,7 @@
 
 #define OUTBOX_COUNT_MAX 10000000 /* rows that outbox_table_measure looks at */
 
+#define OUTBOX_SIGHTING_MS 2000 /* how long a reader's last statement counts as a sign of it */
 #define OUTBOX_TABLE_ID_SIZE 64
 
 struct outbox_table;
@@ -47,10 +48,10 @@ bool outbox_table_await_delete(struct outbox_table *t);
 uint64_t outbox_table_deleted_count(const struct outbox_table *t);
 
 struct outbox_backlog {
-    int64_t rows;       /* -1: there are some, but counting them has failed */
-    int64_t waiting_id; /* the same as last time while that row remains; otherwise the lowest id */
-    int64_t oldest_ms;  /* the age of the oldest row, by the database's clock */
-    bool has_oversized; /* a row exceeds the limits, or lacks its uuid */
+    int64_t rows; /* -1: there are some, but counting them has failed */
+    int64_t min_id, max_id;
+    int64_t oldest_ms;     /* the age of the oldest row, by the database's clock */
+    bool has_oversized;    /* a row exceeds the limits, or lacks its uuid */
     int64_t oversized_id;  /* the first such row */
     bool has_other_reader; /* another process has announced itself */
     /* The same for every URL and name that lead to this table, until the database restarts. Never empty. */

@@ -22,6 +22,7 @@
 #include "net/loop.h"
 #include "sources/postgres/table.h"
 #include "sources/runner/outbox_contention.h"
+#include "sources/runner/outbox_waits.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -53,13 +54,14 @@ struct source_outbox {
     int64_t run_began_at; /* server time */
 
     struct outbox_backlog backlog;
+    bool has_looked;   /* for another reader, at least once */
     bool has_measured; /* the last run has done that instead of reading */
     int64_t measure_at;
 
     /* Loop only. */
     bool lacks_room, was_overdue;
     int64_t connected_at;
-    int64_t waiting_id;
+    struct outbox_waits waits;
 };
 
 static size_t full_count(const struct source_outbox *o) {
@@ -83,11 +85,26 @@ static void close_table(void *table) {
     outbox_table_close(table);
 }
 
+/* After a restart, a pool still shows the last statement of this server's previous process. A real reader is still there later. */
+static bool confirm_first_sighting(struct source_outbox *o) {
+    if (!o->has_looked && o->backlog.has_other_reader) {
+        for (int ms = 0; ms <= OUTBOX_SIGHTING_MS && !source_is_stopping(&o->session.context);
+             ms += POLL_MS)
+            (void)poll(NULL, 0, POLL_MS);
+        if (!outbox_table_measure(o->session.handle, &o->backlog))
+            return false;
+    }
+    o->has_looked = true;
+    return true;
+}
+
 static bool measure(struct source_outbox *o) {
     const int64_t began_at = clock_awake_ms();
-    o->has_measured = outbox_table_measure(o->session.handle, &o->backlog);
-    const int64_t now = clock_awake_ms();
-    o->measure_at = now + MAX(MEASURE_MS, MEASURE_SHARE * (now - began_at));
+    if (!outbox_table_measure(o->session.handle, &o->backlog))
+        return false;
+    const int64_t took_ms = clock_awake_ms() - began_at;
+    o->has_measured = confirm_first_sighting(o);
+    o->measure_at = clock_awake_ms() + MAX(MEASURE_MS, MEASURE_SHARE * took_ms);
     return o->has_measured;
 }
 
@@ -279,19 +296,28 @@ static void explain_wait(const struct source_outbox *o, char out[static SOURCE_T
 }
 
 /* After an outage of the database, a row that has waited leaves at once. It takes two readings to be overdue. */
-static void report_backlog(struct source_outbox *o) {
+static void check_waiting_rows(struct source_outbox *o) {
     struct runner *r = o->runner;
     const struct outbox_backlog *b = &o->backlog;
     const int64_t now = service_now(r->service);
     if (b->rows == 0)
-        r->waiting_since = 0;
-    else if (r->waiting_since == 0 || r->waiting_since > now || b->waiting_id != o->waiting_id)
-        r->waiting_since = now;
-    o->waiting_id = b->waiting_id;
-    const bool is_overdue = r->waiting_since != 0 && now - r->waiting_since >= OUTBOX_OVERDUE_MS;
+        o->waits.count = 0;
+    const int64_t since = b->rows == 0 ? 0 : waits_update(&o->waits, now, b->min_id, b->max_id);
+    const bool is_overdue = since != 0 && now - since >= OUTBOX_OVERDUE_MS;
+    r->oldest_row_at = MIN(now - b->oldest_ms, since);
+    if (r->overdue[0] == '\0')
+        r->overdue_since = since + OUTBOX_OVERDUE_MS;
+    r->overdue[0] = '\0';
+    if (is_overdue && o->was_overdue)
+        explain_wait(o, r->overdue);
+    o->was_overdue = is_overdue;
+}
+
+static void report_backlog(struct source_outbox *o) {
+    struct runner *r = o->runner;
+    const struct outbox_backlog *b = &o->backlog;
     r->progress.lag = b->rows;
-    r->oldest_row_at = MIN(now - b->oldest_ms, r->waiting_since);
-    r->progress.warning[0] = r->overdue[0] = '\0';
+    r->progress.warning[0] = '\0';
     /* As a stall, the warning pages even if the two readers never take the same row. */
     r->progress.is_stalled = contention_has_other_reader(&o->contention, service_now(r->service));
     if (r->progress.is_stalled)
@@ -304,9 +330,7 @@ static void report_backlog(struct source_outbox *o) {
                  " cannot be stored whole, and stays in the table; save and delete it there. "
                  "A row needs a uuid, and has at most %zu bytes in `message` and %zu in `queue`",
                  b->oversized_id, o->limits.message_bytes, o->limits.queue_bytes);
-    if (is_overdue && o->was_overdue)
-        explain_wait(o, r->overdue);
-    o->was_overdue = is_overdue;
+    check_waiting_rows(o);
 }
 
 /* -- turns --------------------------------------------------------------------------------------- */
@@ -396,11 +420,8 @@ static void begin_run(struct source_outbox *o) {
     if (o->session.handle == NULL || o->should_reconnect)
         o->connected_at = now;
     r->is_full = !has_room || o->lacks_room || full_count(o) > 0;
-    for (uint64_t n = receipts_first(o->receipts);
-         o->needs_cleanup && n < receipts_end(o->receipts); n++) {
-        const struct outbox_key key = receipts_at(o->receipts, n);
-        buf_add(&o->stored, &key, sizeof key);
-    }
+    if (o->needs_cleanup)
+        receipts_list(o->receipts, &o->stored);
     source_session_start(&o->session, run);
 }
 

@@ -60,9 +60,10 @@ struct runner {
     struct source_progress progress;
     char registry_warning[SOURCE_TEXT_MAX];
     bool is_connected, is_full;
-    int64_t oldest_row_at;         /* as in struct source_status */
-    int64_t waiting_since;         /* when the outbox's lowest row was first seen; 0 without one */
-    char overdue[SOURCE_TEXT_MAX]; /* why that row waits, once it is overdue; otherwise empty */
+    int64_t oldest_row_at; /* as in struct source_status */
+    int64_t overdue_since; /* when the outbox's rows became overdue */
+    char overdue
+        [SOURCE_TEXT_MAX]; /* why its lowest row waits, once it is overdue; otherwise empty */
     char table_id[OUTBOX_TABLE_ID_SIZE]; /* of the outbox that it reads; otherwise empty */
 
     struct buf stalls;

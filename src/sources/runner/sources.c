@@ -249,7 +249,7 @@ static struct source_status status_of(const struct sources *all, const struct so
     }
     if (status.is_overdue && status.error[0] == '\0') {
         status.error = r->overdue;
-        status.failing_since = r->waiting_since + OUTBOX_OVERDUE_MS;
+        status.failing_since = r->overdue_since;
     }
     if (status.is_paused && !status.is_overdue)
         status.state = all->is_disabled ? SOURCE_DISABLED : SOURCE_PAUSED;

@@ -60,6 +60,21 @@ def test_each_message_of_a_large_backlog_is_loaded_only_a_few_times(open_shop, d
     assert database.execute("SELECT last_value FROM loads") < 3 * 600
 
 
+def test_after_a_read_has_timed_out_the_next_one_takes_one_row(open_shop, database):
+    """The function stands for messages that load so slowly that a statement can take only five."""
+    database.execute("""CREATE FUNCTION load(message text) RETURNS text STABLE LANGUAGE plpgsql AS $$BEGIN
+        IF length(set_config('test.loads', concat(current_setting('test.loads', true), 'x'), true)) > 5 THEN
+            RAISE query_canceled;
+        END IF;
+        RETURN message;
+    END$$""")
+    database.execute("INSERT INTO nixie_outbox (queue, message) SELECT 'orders', json_build_object('payload', repeat('x', 400000)) "
+                     "FROM generate_series(1, 20)")
+    shop = open_shop()
+    shop.add(outbox=put_behind_a_view(database, message="load(message)"))
+    shop.wait(consumed=20, lag=0, errors=1)
+
+
 def test_a_failing_count_leaves_the_lag_unknown(open_shop, database):
     shop = open_shop()
     shop.queue().put(max_messages=2)
@@ -136,6 +151,70 @@ def test_the_id_of_one_receipt_and_the_uuid_of_another_are_a_new_row(shop):
     shop.server.start()
     shop.database.wait_until_empty()
     assert shop.payloads() == ["old", "old", "new"]
+
+
+def insert_again(database, **columns):
+    """Always gives the row the id 1, as after a restart of the sequence."""
+    row = {"uuid": f"{0:032}", "created_at": "2020-01-01", "queue": "orders", "message": '{"payload": "a"}', **columns}
+    database.execute("INSERT INTO nixie_outbox (id, uuid, created_at, queue, message) OVERRIDING SYSTEM VALUE VALUES (1, %s, %s, %s, %s)",
+                     *row.values())
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_with_a_constant_uuid_and_a_reused_id_only_an_equal_row_is_a_repeat(shop, is_killed):
+    other = '{"payload": "b"}'
+    rows = [{}, {"message": other}, {"queue": "orders-b"}, {"created_at": "2020-01-02"}, {"uuid": "7" * 32},
+            {"uuid": "7" * 32, "message": other}]
+    for columns in [*rows, rows[0], rows[-1]]:
+        if is_killed:
+            shop.server.kill()
+        insert_again(shop.database, **columns)
+        if is_killed:
+            shop.server.start()
+        shop.database.wait_until_empty()
+    assert (shop.payloads(), shop.payloads("orders-b")) == (["a", "b", "a", "a", "b"], ["a"])
+
+
+@pytest.mark.parametrize("uuid, change, payloads", [
+    ("gen_random_uuid()", "ALTER TABLE nixie_outbox ALTER message TYPE jsonb USING message::jsonb", ["0", "1"]),
+    (f"'{7:032}'", "TRUNCATE nixie_outbox RESTART IDENTITY; INSERT INTO nixie_outbox (queue, message) "
+                   "SELECT 'orders', json_build_object('payload', 'new') FROM generate_series(1, 2)", ["0", "1", "new", "new"])],
+    ids=["a migration", "new rows with the same ids and uuid"])
+def test_a_change_of_the_table_between_a_read_and_its_deletion(shop, database, uuid, change, payloads):
+    database.execute(f"ALTER TABLE nixie_outbox ALTER uuid SET DEFAULT {uuid}")
+    database.insert_numbered(1)
+    database.wait_until_empty()
+    shop.client.post("/sources/shop/pause")
+    shop.wait(state="paused")
+    database.insert_numbered(1, first=1)
+    shop.wait(lag=1)
+    with database.connect() as migration:
+        migration.execute("LOCK nixie_outbox IN SHARE MODE")
+        shop.client.post("/sources/shop/resume")
+        shop.wait(consumed=2)
+        migration.execute(change)
+    database.wait_until_empty()
+    assert shop.payloads() == payloads
+
+
+def test_the_advised_change_of_created_at_repeats_no_stored_row(open_shop, database):
+    database.execute("ALTER TABLE nixie_outbox ALTER created_at TYPE timestamp")
+    shop = open_shop()
+    [advice] = [note["message"] for note in shop.add()["notes"] if "created_at" in note["message"]]
+    with database.connect() as migration:
+        shop.client.post("/sources/shop/pause")
+        shop.wait(state="paused")
+        database.insert({"payload": "once"})
+        migration.execute("SELECT FROM nixie_outbox FOR UPDATE")
+        shop.client.post("/sources/shop/resume")
+        shop.wait(consumed=1)
+        shop.server.kill()
+        migration.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'nixie' AND datname = current_database()")
+        migration.execute(advice.partition("run: ")[2])
+    assert database.count() == 1
+    shop.server.start()
+    database.wait_until_empty()
+    assert shop.payloads() == ["once"]
 
 
 @pytest.mark.parametrize("clock_lead", [0, 7200, -7200])
@@ -266,6 +345,28 @@ def test_waiting_rows_are_visible_and_page_after_five_minutes(open_shop):
         line.wait(10, 60)
         line.await_delivery()
         assert bodies(endpoint)[-1]["state"] == "healthy"
+
+
+@pytest.mark.parametrize("step_seconds, is_failing", [(90, False), (160, True)])
+def test_a_moving_backlog_fails_only_if_its_rows_wait_for_five_minutes(open_shop, database, step_seconds, is_failing):
+    """In each step, two rows arrive. They wait for three more steps, and are the lowest rows only in the last of those."""
+    shop = open_shop(test_clock=True)
+    line, queue, states = Timeline(shop.server), shop.queue(), []
+    queue.put(max_messages=2)
+    queue.batch([{"payload": "first"}] * 2)
+    shop.add()
+    for step in range(7):
+        if step >= 4:
+            queue.settle([{"id": m["id"], "action": "succeed"} for m in queue.claim_many(2)])
+            shop.wait(consumed=2 * (step - 3), lag=6)
+        line.wait(step_seconds)
+        for row in 1, 2:  # the source fails at the second measurement, and a new lag shows that one has happened
+            database.insert({"payload": "x"})
+            status = shop.wait(lag=2 * min(step, 3) + row)
+        states.append(status["state"])
+    assert [state == "failing" for state in states] == [False] * 2 + [is_failing] * 5
+    queue.put(max_messages=100)
+    shop.wait(state="running", lag=0)
 
 
 def test_an_old_row_that_leaves_at_once_is_no_failure(open_shop):

@@ -136,7 +136,7 @@ static enum err decide(struct step *s, size_t index) {
     enum outbox_outcome *outcome = &s->batch->outcomes[index];
     if (*outcome == OUTBOX_BEHIND)
         return OK;
-    if (receipts_contain(s->receipts, row->key)) {
+    if (receipts_contain(s->receipts, row->key) || receipts_contain_legacy(s->receipts, row)) {
         *outcome = OUTBOX_REPEATED;
         return OK;
     }
@@ -161,7 +161,7 @@ static void pack_origin(const struct step *s, const struct outbox_row *row, bool
                         struct buf *out) {
     char uuid[OUTBOX_UUID_SIZE];
     uint8_t settings[OUTBOX_SETTINGS_BYTES];
-    outbox_uuid_format(row->key.uuid, uuid);
+    outbox_uuid_format(row->uuid, uuid);
     outbox_settings_pack(&row->message, settings);
     struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
     origin.is_live = origin.is_outbox_row = true;
