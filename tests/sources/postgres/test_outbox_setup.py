@@ -11,7 +11,7 @@ import time
 import psycopg
 import pytest
 
-from lib import sdk
+from lib import runbook, sdk
 from lib.alerting import Timeline
 from lib.collector import certificate
 from lib.kafka import free_ports
@@ -20,6 +20,7 @@ from lib.outbox import PASSWORD, Database
 from lib.postgres import USER, running
 from lib.preload import preload
 from lib.server import run
+from lib.walkthrough import code_blocks
 
 
 def command(shop, *arguments):
@@ -46,6 +47,14 @@ def test_the_command_reports_the_waiting_rows(open_shop, database):
     assert "nixie_outbox (3 records)" in done.stdout and "identity is not verified" in done.stdout
     database.wait_until_empty()
     assert shop.payloads() == ["0", "1", "2"]
+
+
+def test_the_commands_of_the_manual(open_shop, database, identity):
+    shop = open_shop(secrets={"shop-db": PASSWORD}, env={"SSL_CERT_FILE": str(identity[0])})
+    commands = next(text for language, text in code_blocks("docs/sources/outbox.md") if language == "sh")
+    runbook.run_commands(commands.replace("postgres://nixie@db/shop", database.url()), {"NIXIE_SERVER": f"127.0.0.1:{shop.server.port}"})
+    assert_delivers(shop)
+    assert shop.queue().info()["objectives"]["success_seconds"] == 6 * 3600
 
 
 def test_a_dry_run_changes_nothing(open_shop, database):
