@@ -9,6 +9,10 @@ from typing import Any
 
 Payload = str | bytes | dict[str, Any] | list[Any]
 Duration = float | timedelta
+Uid = str | int | uuid.UUID
+
+UID_HEADER = "nixie-uid"
+UID_BYTES_MAX = 128
 
 
 def seconds(name: str, value: Duration) -> float:
@@ -29,8 +33,31 @@ def round_up(name: str, value: object) -> object:
     return math.ceil(number)
 
 
-def message_fields(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
+def check_uid(uid: Uid) -> str:
+    """The server would take an invalid uid for an ordinary header."""
+    if not isinstance(uid, str | int | uuid.UUID) or isinstance(uid, bool):
+        raise TypeError(f"a uid must be str, int or UUID, not {type(uid).__name__}")
+    text = uid if isinstance(uid, str) else str(uid)
+    if not 1 <= len(text.encode()) <= UID_BYTES_MAX or "\0" in text:
+        raise ValueError(f"a uid must have 1 to {UID_BYTES_MAX} bytes of UTF-8, without NUL")
+    return text
+
+
+def with_uid_header(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Servers up to 0.9 refuse the member `uid`, but accept its header."""
     item = dict(fields)
+    if (uid := item.pop("uid", None)) is None:
+        return item
+    headers, header_list = item.get("headers") or {}, item.get("header_list")
+    if UID_HEADER in headers or any(header.get("name") == UID_HEADER for header in header_list or ()):
+        raise ValueError(f"uid is the header {UID_HEADER}; pass only one of them")
+    if header_list is not None:
+        return item | {"header_list": [*header_list, {"name": UID_HEADER, "value": check_uid(uid)}]}
+    return item | {"headers": {**headers, UID_HEADER: check_uid(uid)}}
+
+
+def message_fields(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
+    item = with_uid_header(fields)
     if isinstance(payload, str):
         item["payload"] = payload
     elif isinstance(payload, bytes):

@@ -3,10 +3,10 @@ import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ._arguments import Duration, Payload, message_fields, seconds
-from ._errors import ApiError
-from ._lookup import resolve_id
+from . import _lookup, _uids
+from ._arguments import Duration, Payload, Uid, check_uid, message_fields, seconds
 from ._transport import Transport, encode, queue_path
+from ._uids import Outcome
 
 BATCH_MAX = 1000
 
@@ -47,7 +47,7 @@ class Client:
         self._transport = Transport(server, token, cacert, seconds("timeout", timeout), seconds("retry_seconds", retry_seconds or 0))
 
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:
-        """Stores a message durably and returns its ID, or a `Duplicate`. `fields` are those of the HTTP API, such as `delay_seconds`."""
+        """Stores a message durably and returns its ID, or a `Duplicate`. `fields` are those of the HTTP API, such as `uid`."""
         item = message_fields(payload, fields)
         reply = self._transport.request("POST", queue_path(queue, "messages"), encode(self._with_retry_key(item)), expect="id")
         return mark_duplicates([reply.json["id"]], int(reply.status == 200), [item])[0]
@@ -60,6 +60,8 @@ class Client:
             warnings.warn("enqueue_batch enqueues only the keys of a dict; pass a list of payloads, or use enqueue", stacklevel=2)
         if "idempotency_key" in fields:
             raise ValueError("each message needs its own idempotency_key; pass pairs of payload and fields")
+        if fields.get("uid") is not None:
+            raise ValueError("each message needs its own uid; pass pairs of payload and fields")
         items: list[dict[str, Any]] = []
         for entry in payloads:
             if len(items) == BATCH_MAX:
@@ -73,27 +75,33 @@ class Client:
         reply = self._transport.post(queue_path(queue, "messages"), encode([self._with_retry_key(item) for item in items]), expect="ids")
         return mark_duplicates(reply["ids"], reply["duplicates"], items)
 
-    def cancel(self, queue: str, message_id: int | str) -> bool:
-        """Cancels a pending message. Returns False if it is being processed, has finished or is not in the queue."""
-        if (number := resolve_id(self._transport, message_id, queue)) is None:
-            return False
-        try:
-            self._transport.request("DELETE", queue_path(queue, f"messages/{number}"), b"", expect="id")
-        except ApiError as error:
-            if error.status not in (404, 409) or not error._is_from_nixie:
-                raise
-            return "is discarded" in error.detail  # as in a retry after a lost reply
-        return True
+    def outcome(self, queue: str, uid: Uid, *, wait: Duration = 0) -> Outcome:
+        """Returns how the queue's newest message with that uid is doing, as soon as it is done or after `wait`.
+
+        Raises NotFoundError for an unknown uid. The token needs the role `track` or `read`.
+        """
+        if not (wait_seconds := seconds("wait", wait)) >= 0:
+            raise ValueError(f"wait must not be negative, but is {wait!r}")
+        return _uids.outcome_of(_uids.read(self._transport, queue, check_uid(uid), wait_seconds))
+
+    def cancel(self, queue: str, message_id: int | str | None = None, *, uid: Uid | None = None) -> bool:
+        """Cancels a pending message, by its ID or its uid. Returns False if it is being processed or has finished.
+
+        An ID that is not in the queue returns False, while an unknown uid raises NotFoundError.
+        """
+        if uid is not None and message_id is None:
+            return _uids.cancel(self._transport, queue, check_uid(uid))
+        if uid is not None or message_id is None:
+            raise TypeError("cancel takes either a message_id or a uid")
+        if isinstance(parsed := _lookup.parse_id(message_id), str):
+            return _lookup.cancel_by_uuid(self._transport, queue, parsed)
+        return _lookup.cancel_by_id(self._transport, queue, parsed)
 
     def state(self, message_id: int | str) -> MessageState | None:
         """Returns None if no queue has the message, for example after its retention. The token needs the role `read`."""
-        if (number := resolve_id(self._transport, message_id)) is None:
-            return None
-        try:
-            found = self._transport.request("GET", f"/messages/{number}", b"", expect="queue").json
-        except ApiError as error:
-            if error.status != 404 or not error._is_from_nixie:
-                raise
+        parsed = _lookup.parse_id(message_id)
+        found = _lookup.read_by_uuid(self._transport, parsed) if isinstance(parsed, str) else _lookup.read_by_id(self._transport, parsed)
+        if found is None:
             return None
         is_in_dead_letter_queue = "death" in found and found["status"] in ("pending", "processing")
         return MessageState(found["queue"], "dead" if is_in_dead_letter_queue else found["status"], found["retry_count"], found["last_error"])

@@ -29,6 +29,10 @@ class ApiError(NixieError):
         return f"{self.status} {self.title}: {self.detail}" if self.detail else f"{self.status} {self.title}"
 
 
+class NotFoundError(ApiError):
+    """The queue has no message with that uid: it never had one, or its retention has ended."""
+
+
 class UnavailableError(NixieError):
     """No node was reachable and able to serve the request. The request may have taken effect."""
 

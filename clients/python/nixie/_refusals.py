@@ -2,6 +2,7 @@
 import json
 
 from ._errors import ApiError, NixieError, UnavailableError
+from ._results import reduce_result
 from ._transport import Transport, encode
 
 CHECK_ROUNDS = 3
@@ -26,8 +27,10 @@ def answers_empty_request(transport: Transport, settle_path: str, timeout: float
 
 
 def shorten(item: bytes) -> bytes | None:
-    """Removes the texts of a failure, or else its class. Returns None if the item has neither."""
+    """Removes the result of a success, or the texts of a failure, or else its class. Returns None if the item has none of these."""
     members = json.loads(item)
+    if (success := reduce_result(members, is_too_large=True)) is not None:
+        return encode(success)
     if members["action"] != "fail":
         return None
     if members.pop("detail", None) is None and members["error"] == REFUSED_TEXT and members.pop("error_class", None) is None:

@@ -23,6 +23,7 @@ from . import _django, _stacks
 from ._errors import NixieError, PermanentError, Postpone, PostponeUnstarted, describe
 from ._message import Message
 from ._middleware import is_async
+from ._results import result_members
 from ._session import RELEASE, SUCCEED, Outcome, Session
 
 if TYPE_CHECKING:
@@ -72,8 +73,9 @@ def with_task_name(message: Message, fields: dict[str, str]) -> dict[str, str]:
 
 class Runner:
     def __init__(self, session: Session, handler: Callable[[Message], Any], concurrency: int,
-                 permanent: tuple[type[BaseException], ...]) -> None:
+                 permanent: tuple[type[BaseException], ...], stores_results: bool) -> None:
         self.is_async = is_async(handler)
+        self._stores_results = stores_results
         self._session, self._handler, self._concurrency, self._permanent = session, handler, concurrency, permanent
         self._inbox: SimpleQueue[Message | None] = SimpleQueue()
         self._threads: dict[Message, threading.Thread] = {}
@@ -104,6 +106,10 @@ class Runner:
         else:
             for message in messages:
                 self._inbox.put(message)
+
+    def _success(self, message: Message, value: object) -> Outcome:
+        members = result_members(message, value if self._stores_results else None)
+        return SUCCEED | members if members else SUCCEED
 
     def _failure(self, message: Message, error: BaseException) -> Outcome:
         if isinstance(error, PostponeUnstarted):
@@ -198,7 +204,9 @@ class Runner:
         try:
             _django.before_function()
             result, outcome = (self._handler(message), SUCCEED) if self._session.begin(message) else (None, RELEASE)
-            if result is not None and self._loop is None and inspect.isawaitable(result):
+            if outcome is SUCCEED and (result is None or not inspect.isawaitable(result)):
+                outcome = self._success(message, result)
+            elif result is not None and self._loop is None:
                 result, outcome = None, asyncio.run(self._await_alone(message, result))
         except BaseException as error:
             result, outcome = None, self._failure(message, error)
@@ -300,8 +308,7 @@ class Runner:
         try:
             await _django.before_coroutine(message)
             if awaitable is not None or self._session.begin(message):
-                await complete(self._handler(message) if awaitable is None else awaitable)
-                outcome = SUCCEED
+                outcome = self._success(message, await complete(self._handler(message) if awaitable is None else awaitable))
         except BaseException as error:
             if not message._lease.has_ended:
                 if is_cancelled := isinstance(error, asyncio.CancelledError):
@@ -313,7 +320,7 @@ class Runner:
         finally:
             _django.running_coroutines.discard(message)
         with contextlib.suppress(asyncio.CancelledError):  # the outcome stands
-            await _django.after_coroutine(has_failed=outcome is not SUCCEED)
+            await _django.after_coroutine(has_failed=outcome["action"] != "succeed")
         return outcome
 
     def _finish_task(self, message: Message, task: asyncio.Task[Outcome]) -> None:

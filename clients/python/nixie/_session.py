@@ -11,6 +11,7 @@
 6. Under `max_jobs`, slots are retired so that no claim exceeds the remaining jobs. Only workers that share their limits can claim a surplus,
    which they release.
 7. A handler is called only after `begin`. The release of any other message is `unstarted`, so that its delivery counts against no limit.
+8. A success that is refused with its result is sent again without it.
 """
 import contextlib
 import itertools
@@ -29,6 +30,7 @@ from ._limits import Limits
 from ._message import Message
 from ._presence import Presence
 from ._refusals import CHECK_ROUNDS, answers_empty_request, is_proxy_refusal, shorten
+from ._results import reduce_result
 from ._transport import Backoff, Transport, encode, queue_path
 
 log = logging.getLogger("nixie")
@@ -64,9 +66,18 @@ def make_item(message: Message, fields: dict[str, Any]) -> Item:
     return Item(message, encode(members), exception)
 
 
-def without_unstarted(item: Item) -> Item:
+def without_result(item: Item, *, is_too_large: bool) -> Item | None:
+    """Returns None if it has none."""
+    members = reduce_result(json.loads(item.body), is_too_large=is_too_large)
+    return None if members is None else item._replace(body=encode(members))
+
+
+def for_older_server(item: Item) -> Item:
+    """Removes the members that a server up to 0.9 refuses."""
     members = json.loads(item.body)
-    return item._replace(body=encode(members)) if members.pop("unstarted", False) else item
+    if members.pop("unstarted", False):
+        return item._replace(body=encode(members))
+    return without_result(item, is_too_large=False) or item
 
 
 class Session:
@@ -83,7 +94,7 @@ class Session:
         self._wake_poller, self._wake_settler = threading.Condition(self._lock), threading.Condition(self._lock)
         self._wake_reclaimers = threading.Condition(self._lock)
         self._slots = concurrency
-        self._free = concurrency  # `hold_slot`, `_retire_slots` and `_start_reclaimer` can make it negative
+        self._free = concurrency  # `hold_slot`, `_retire_slots`, `_start_reclaimer` and rule 8 can make it negative
         self._running: set[Message] = set()
         self._outcomes: list[Item] = []
         self._is_polling = True
@@ -374,7 +385,7 @@ class Session:
         else:
             self._refusals, self._batch_items = 0, max(1, len(items) // 2)
             if shorter is not None:
-                log.warning("%r: a proxy refused the failure, so it is sent with less text: %s", items[0].message, error)
+                log.warning("%r: a proxy refused the outcome, so it is sent with less text: %s", items[0].message, error)
                 outcomes = [items[0]._replace(body=shorter)]
         with self._lock:
             self._outcomes[:0] = outcomes
@@ -386,6 +397,9 @@ class Session:
             if len(outcomes) > 1:
                 self._batch_bytes = sum(len(item.body) for item in outcomes) // 2
                 self._outcomes[:0] = outcomes
+                return
+            if (smaller := without_result(outcomes[0], is_too_large=True)) is not None:
+                self._outcomes.insert(0, smaller)
                 return
             self._add_free(1)
         self._log_unconfirmed(outcomes, str(error))
@@ -455,19 +469,28 @@ class Session:
         try:
             reply = self._transport.attempt("POST", self._settle_path, body, timeout, "results", {"Nixie-Claim": claim_id} if claim_id else {}).json
         except ApiError as error:
-            if error.status == 422 and (plain := list(map(without_unstarted, outcomes))) != outcomes:  # a server up to 0.9 refuses it
+            if error.status in (409, 422) and (plain := list(map(for_older_server, outcomes))) != outcomes:
                 return self._settle(plain, extensions, claim_id, count, timeout)
             if error.status != 404:
                 raise
             reply = {"results": [{"error": {"status": 404, "title": error.title}}] * len(items)}  # the queue was deleted
         for item, result in zip(outcomes, reply["results"], strict=False):
             if "error" in result:
-                self._log_unconfirmed([item], result["error"]["title"])
+                self._handle_refused_item(item, result["error"])
             elif result["status"] in ("dead", "discarded"):
                 self._failure_log.add(item.exception, "%r failed for the last time, and is %s", item.message, result["status"])
         for item, result in zip(extensions, reply["results"][len(outcomes):], strict=True):
             self._apply_extension(item.message, result, sent_at)
         return reply.get("messages", [])
+
+    def _handle_refused_item(self, item: Item, problem: dict[str, Any]) -> None:
+        """Applies rule 8."""
+        if (plain := without_result(item, is_too_large=problem["status"] == 413)) is None:
+            self._log_unconfirmed([item], problem["title"])
+            return
+        with self._lock:
+            self._outcomes.append(plain)
+            self._free -= 1  # the settler frees its slot now, and again after the repetition
 
     def _apply_extension(self, message: Message, result: dict[str, Any], sent_at: float) -> None:
         with self._lock:

@@ -34,14 +34,26 @@ def encode(value: object) -> bytes:
 
 
 def queue_path(queue: str, action: str, query: str = "") -> str:
+    _check_queue(queue)
+    return _path_with_name("/queues/", queue, f"/{action}" if action else "", query)
+
+
+def uid_path(queue: str, uid: str, query: str = "") -> str:
+    _check_queue(queue)
+    return _path_with_name(f"/queues/{quote(queue, safe='')}/uids/", uid, "", query)
+
+
+def _check_queue(queue: str) -> None:
     if not queue:
         raise ValueError("the queue name is empty")
     if not isinstance(queue, str):
         raise TypeError(f"the queue name must be a string, not {type(queue).__name__}")
-    suffix = f"/{action}" if action else ""
-    if "/" in queue or queue in (".", "..", "-"):  # proxies rewrite such paths
-        return f"/queues/-{suffix}?path_name={quote(queue, safe='')}{query and '&'}{query}"
-    return f"/queues/{quote(queue, safe='')}{suffix}{query and '?'}{query}"
+
+
+def _path_with_name(prefix: str, name: str, suffix: str, query: str) -> str:
+    if "/" in name or name in (".", "..", "-"):  # proxies rewrite such paths
+        return f"{prefix}-{suffix}?path_name={quote(name, safe='')}{query and '&'}{query}"
+    return f"{prefix}{quote(name, safe='')}{suffix}{query and '?'}{query}"
 
 
 class Request(NamedTuple):
@@ -170,12 +182,17 @@ class Transport:
     def post(self, path: str, body: bytes | Callable[[], bytes], expect: str | None = None) -> Any:
         return self.request("POST", path, body, expect).json
 
-    def request(self, method: str, path: str, body: bytes | Callable[[], bytes], expect: str | None = None) -> Reply:
-        """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the body of each attempt."""
+    def request(self, method: str, path: str | Callable[[], str], body: bytes | Callable[[], bytes], expect: str | None = None, *,
+                wait_seconds: float = 0) -> Reply:
+        """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the path or body of each attempt.
+
+        `wait_seconds` is the time for which the server may hold back its reply.
+        """
         backoff = Backoff(self)
         while True:
             try:
-                return self.attempt(method, path, body() if callable(body) else body, self.timeout, expect)
+                return self.attempt(method, path() if callable(path) else path, body() if callable(body) else body,
+                                    self.timeout + wait_seconds, expect)
             except UnavailableError as error:
                 delay = backoff.next_delay(error)
                 if backoff.is_exhausted():

@@ -44,6 +44,8 @@ class Worker:
 
     `middleware(message, handler)` runs instead of the handler, and calls it. It must be async if the handler is.
 
+    With `results`, a success stores what the handler returns, for `Client.outcome`: text as it is, and other values as JSON.
+
     For a process under a supervisor, the worker ends after `max_jobs` attempts. It ends with an error when more than `max_abandoned`
     threads have passed the time limit and still run.
     """
@@ -51,7 +53,7 @@ class Worker:
     def __init__(self, queue: str, handler: Callable[[Message], object], *, concurrency: int = 1, client: Client | None = None,
                  name: str | None = None, version: str | None = None, lease_seconds: Duration | None = None,
                  grace_seconds: Duration | None = None, permanent: ExceptionTypes = (), middleware: Middleware | None = None,
-                 max_abandoned: int | None = None, max_jobs: int | None = None) -> None:
+                 max_abandoned: int | None = None, max_jobs: int | None = None, results: bool = False) -> None:
         check_handler(handler)
         if middleware is not None:
             handler = combine(middleware, handler)
@@ -68,7 +70,7 @@ class Worker:
                  "lease_seconds": round_up("lease_seconds", lease_seconds)}
         grace = math.inf if grace_seconds is None else seconds("grace_seconds", grace_seconds)
         self._session = Session((client or Client())._transport, queue, concurrency, claim, grace, Limits(max_jobs, max_abandoned))
-        self._runner = Runner(self._session, handler, concurrency, permanent)
+        self._runner = Runner(self._session, handler, concurrency, permanent, results)
         self._has_run = self._is_stop_requested = self._is_stuck = False
         self._signal: int | None = None
         self._returned = threading.Event()

@@ -18,6 +18,7 @@ from unittest import mock
 from ._client import Client
 from ._errors import ApiError, NixieError, PermanentError, Postpone, describe
 from ._message import Message
+from ._results import result_members
 from ._runner import complete
 from ._timetable import Timetable
 from ._transport import Transport, encode, queue_path
@@ -42,10 +43,10 @@ class Server:
         self.client = Client(url, token="", retry_seconds=0)
 
     def drain(self, queue: str, handler: Callable[[Message], object], *, permanent: ExceptionTypes = (), raise_dead: bool = True,
-              max_attempts: int = 10_000) -> Drained:
+              max_attempts: int = 10_000, results: bool = False) -> Drained:
         """Runs the handler in this thread until the queue is empty. Delayed jobs and retries skip their wait, but keep their order.
 
-        With `raise_dead`, the exception of the first job that has died is raised at the end.
+        With `raise_dead`, the exception of the first job that has died is raised at the end. `results` is the option of a Worker.
         """
         check_handler(handler)
         drained, timetable, attempts = Drained(), Timetable(), 0
@@ -54,7 +55,7 @@ class Server:
             if attempts > max_attempts:
                 raise NixieError(f"{queue} is not empty after {max_attempts} attempts; a job may postpone or enqueue itself forever")
             message._is_drained = True
-            reply = self._attempt(message, handler, permanent, drained)
+            reply = self._attempt(message, handler, permanent, results, drained)
             if message.id <= timetable.last_listed_id and reply["status"] == "pending":
                 timetable.add(reply)
         if raise_dead and drained.dead:
@@ -111,14 +112,15 @@ class Server:
             return 0
         return int(counts["pending"] + counts["processing"])
 
-    def _attempt(self, message: Message, handler: Callable[[Message], object], permanent: ExceptionTypes, drained: Drained) -> Any:
+    def _attempt(self, message: Message, handler: Callable[[Message], object], permanent: ExceptionTypes, results: bool,
+                 drained: Drained) -> Any:
         """Returns the message after its settlement."""
         def settle(action: str, **fields: object) -> Any:
             return self._post(message.queue, f"messages/{message.id}/{action}", **fields)
 
         try:
             if inspect.isawaitable(result := handler(message)):
-                asyncio.run(complete(result))
+                result = asyncio.run(complete(result))
         except Postpone as postponement:
             reply = settle("release", delay_seconds=postponement.delay_seconds)
         except Exception as error:
@@ -126,7 +128,7 @@ class Server:
             if reply["status"] == "dead" or reply["queue"] != message.queue:
                 drained.dead.append((message, error))
         else:
-            reply = settle("succeed")
+            reply = settle("succeed", **result_members(message, result if results else None))
             drained.succeeded.append(message)
         return reply
 

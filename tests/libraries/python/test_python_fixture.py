@@ -98,3 +98,13 @@ def test_a_client_that_outlives_the_server_uses_the_environment_again(nixie, tes
     with client:
         client.enqueue(queue.name, "afterwards")
     assert [message["payload"] for message in queue.all()] == ["afterwards"]
+
+
+def test_results_are_stored_on_request(temporary):
+    async def handle(_):
+        return [1]
+
+    for uid, results in ("kept", True), ("dropped", False):
+        temporary.client.enqueue("jobs", "x", uid=uid)
+        temporary.drain("jobs", handle, results=results)
+    assert [temporary.client.outcome("jobs", uid).result for uid in ("kept", "dropped")] == ["[1]", None]
