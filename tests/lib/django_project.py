@@ -86,13 +86,13 @@ class Project:
         (self.folder / "script").write_text("from store.tasks import *\n" + source)
         return self.run("python manage.py shell -v 0 <script")
 
-    def run_cases(self, name, options=""):
+    def run_cases(self, name, options="", with_transaction_cases=True):
         """Runs transaction_cases.py and another file of tests in the project, which needs TRANSACTION_TASKS."""
         self.append("mysite/settings.py", 'DATABASES["other"] = DATABASES["default"] | {"NAME": "other"}\nTASKS["default"]["QUEUES"] = []\n')
         for file in "case_fixtures.py", "transaction_cases.py", name:
             shutil.copy(PACKAGES / file, self.folder)
         (self.folder / "conftest.py").write_text("from case_fixtures import *\n")
-        return self.run(f"python -m pytest --ds mysite.settings {options} transaction_cases.py {name}")
+        return self.run(f"python -m pytest --ds mysite.settings {options} {'transaction_cases.py' * with_transaction_cases} {name}")
 
     def use_outbox(self):
         [settings] = [text for text in guides.samples("django.md", "python") if "nixie.django.outbox" in text]

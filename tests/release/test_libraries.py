@@ -14,7 +14,7 @@ from lib.client import Client
 from lib.server import ROOT
 
 from .conftest import FIRST_LIBRARIES, releases_since
-from .released_tests import assert_pass, make_tree, next_release, released_source, select_changed
+from .released_tests import assert_pass, make_tree, next_release, patches_of, released_source, select_changed
 
 FIRST_RELEASES = FIRST_LIBRARIES | {"contract": "21e1b961"}
 SUITES = [(release, name) for name, first in FIRST_RELEASES.items() for release in releases_since(first)]
@@ -24,8 +24,9 @@ def with_released_suite(release, suite, folder, clients=ROOT / "clients", curren
     tree = make_tree(release, folder, clients)
     shutil.rmtree(tree / suite)
     shutil.copytree(release / suite, tree / suite)
-    for path in (tree / suite).glob("*.py"):
-        path.write_text(released_source(release, f"{suite}/{path.name}", current_programs))
+    files = {f"{suite}/{path.name}" for path in (tree / suite).glob("*.py")}
+    for file in files | {patch.file for patch in patches_of(release) if patch.file.startswith(f"{suite}/")}:
+        (tree / file).write_text(released_source(release, file, current_programs))
     return tree
 
 

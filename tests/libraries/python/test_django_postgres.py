@@ -64,6 +64,52 @@ for minutes in 30, 120:
     print(print_id.using(run_after=timezone.now() + timedelta(minutes=minutes)).enqueue().id)
 print(record.enqueue("x" * 1024 * 1024).id)
 """
+# Cancels each task at a random time around the source's next poll, and reads its status until then.
+CANCEL_DURING_POLLS = """
+import concurrent.futures, json, random, time
+from django.tasks import default_task_backend
+
+def enqueue_and_cancel(number):
+    with transaction.atomic():
+        result = print_id.enqueue()
+    deadline = time.monotonic() + random.Random(number).choice([0, 0, 0.02, 0.05, 0.1, 0.15])
+    while time.monotonic() < deadline:
+        result.refresh()
+    with transaction.atomic():
+        return result.id, default_task_backend.cancel(result.id)
+
+with concurrent.futures.ThreadPoolExecutor(8) as pool:
+    print(json.dumps(dict(pool.map(enqueue_and_cancel, range(400)))))
+"""
+# The source can read and store the row, but its deletion waits for the lock.
+CANCEL_A_STORED_ROW = """
+import subprocess
+from django.db import connection
+from django.tasks import default_task_backend
+
+result = print_id.enqueue()
+with transaction.atomic(), connection.cursor() as cursor:
+    cursor.execute("SELECT FROM nixie_outbox FOR UPDATE")
+    subprocess.run(["nixie", "source", "resume", "shop"], check=True, capture_output=True)
+    print(default_task_backend.cancel(result.id), print_id.get_result(result.id).status)
+    cursor.execute("SELECT count(*) FROM nixie_outbox")
+    print(*cursor.fetchone())
+"""
+CANCEL_UNREAD_ROWS = """
+import nixie
+from django.tasks import default_task_backend
+
+with transaction.atomic():
+    kept = print_id.enqueue()
+    own = print_id.enqueue()
+    with transaction.atomic():
+        print(default_task_backend.cancel(own.id))
+        transaction.set_rollback(True)
+try:
+    default_task_backend.cancel(kept.id)
+except nixie.UnavailableError:
+    print(print_id.get_result(kept.id).status, kept.id)
+"""
 
 
 @pytest.fixture
@@ -128,6 +174,16 @@ def outbox_project(tmp_path, site, start, database):
     return project
 
 
+@pytest.fixture
+def connected(outbox_project, database):
+    """A project whose outbox the server reads."""
+    database.query(f"CREATE ROLE nixie LOGIN PASSWORD $${outbox.PASSWORD}$$")
+    runbook.run("Connect the outbox", outbox_project.env, outbox_project.folder, page=PAGE,
+                replace={"db/shop": f"127.0.0.1:{database.port}/postgres"})
+    outbox_project.server.http = f"127.0.0.1:{outbox_project.server.port}"
+    return outbox_project
+
+
 def test_the_outbox_under_the_fixture(outbox_project):
     assert " 48 passed" in outbox_project.run_cases("outbox_cases.py")
 
@@ -154,12 +210,8 @@ def test_the_migration_creates_the_table_of_the_manual(outbox_project, database)
     assert "FAKED" in outbox_project.run("python manage.py migrate --fake-initial")
 
 
-def test_the_outbox_keeps_the_committed_tasks_while_the_server_is_down(outbox_project, database):
-    project, server = outbox_project, outbox_project.server
-    database.query(f"CREATE ROLE nixie LOGIN PASSWORD $${outbox.PASSWORD}$$")
-    runbook.run("Connect the outbox", project.env, project.folder, page=PAGE,
-                replace={"db/shop": f"127.0.0.1:{database.port}/postgres"})
-    server.http = f"127.0.0.1:{server.port}"
+def test_the_outbox_keeps_the_committed_tasks_while_the_server_is_down(connected, database):
+    project, server = connected, connected.server
     server.kill()
     ids = project.shell(ENQUEUE_DURING_OUTAGE).split()
     assert database.query("SELECT count(*) FROM nixie_outbox") == "5"
@@ -174,3 +226,54 @@ def test_the_outbox_keeps_the_committed_tasks_while_the_server_is_down(outbox_pr
     assert "store.tasks.print_id" in project.run(f"nixie show default {ids[3]}")
     [oversized] = project.queue.client.queue("shop").letters()
     assert (oversized["error_class"], oversized["source"]["offset"]) == ("MessageTooLarge", ids[4])
+    assert project.shell(f"print(record.get_result({ids[4]!r}).status)").strip() == "FAILED"
+
+
+def set_enqueue_seconds(project, seconds):
+    project.append("mysite/settings.py", f'TASKS["default"]["OPTIONS"]["enqueue_seconds"] = {seconds}\n')
+
+
+@pytest.mark.parametrize("isolation", ["read committed", "repeatable read"])
+def test_a_task_runs_exactly_if_its_cancellation_returned_false(connected, database, isolation):
+    """Each `refresh` also shows that a task is always in the table or on the server."""
+    database.query(f"ALTER ROLE postgres SET default_transaction_isolation = '{isolation}'")
+    set_enqueue_seconds(connected, 120)
+    with connected.worker() as worker:
+        cancelled = json.loads(connected.shell(CANCEL_DURING_POLLS))
+        eventually(lambda: database.query("SELECT count(*) FROM nixie_outbox") == "0", 120)
+        output = connected.wait(worker, pending=0, processing=0)
+    assert sorted(re.findall(r"running (\S+)", output)) == sorted(id for id, is_cancelled in cancelled.items() if not is_cancelled)
+    assert len(cancelled) == 400
+
+
+def test_every_task_without_a_worker_can_be_cancelled_directly_after_its_commit(connected):
+    set_enqueue_seconds(connected, 120)
+    assert list(json.loads(connected.shell(CANCEL_DURING_POLLS.replace("400", "80"))).values()) == [True] * 80
+    assert connected.queue.counts()["pending"] == 0
+
+
+def test_a_row_that_is_stored_but_not_yet_deleted_is_cancelled_on_the_server(connected, database):
+    set_enqueue_seconds(connected, 120)
+    connected.run("nixie source pause shop")
+    connected.server.restart()  # ends a poll that began before the pause
+    assert connected.shell(CANCEL_A_STORED_ROW).split() == ["True", "FAILED", "1"]
+    connected.server.restart(kill=True)
+    eventually(lambda: database.query("SELECT count(*) FROM nixie_outbox") == "0", 120)
+    connected.queue.client.connect()
+    assert connected.queue.counts()["pending"] == 0
+
+
+@pytest.mark.parametrize("outage", ["server", "source"])
+def test_an_unread_row_is_ready_and_only_its_own_transaction_cancels_it(connected, database, outage):
+    set_enqueue_seconds(connected, 1)
+    if outage == "source":
+        connected.run("nixie source pause shop")
+    connected.server.kill()
+    if outage == "source":
+        connected.server.start()
+    is_cancelled, status, kept = connected.shell(CANCEL_UNREAD_ROWS).split()
+    assert (is_cancelled, status, database.query("SELECT uuid FROM nixie_outbox")) == ("True", "READY", kept)
+
+
+def test_results_under_the_fixture(outbox_project):
+    assert " 43 passed" in outbox_project.run_cases("result_cases.py", with_transaction_cases=False)

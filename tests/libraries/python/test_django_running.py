@@ -266,7 +266,8 @@ def test_the_surplus_of_a_claim_uses_no_delivery(project):
 
 
 def test_a_task_sees_its_message_and_its_settings(project):
-    project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other"]\nTASKS["second"] = TASKS["default"]\n')
+    project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other"]\nTASKS["second"] = TASKS["default"]\n'
+                                         'TASKS["default"]["OPTIONS"]["results"] = False\n')
     assert "from 1 to 10" in project.shell("""
 import datetime
 describe.enqueue()

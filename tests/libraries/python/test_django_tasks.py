@@ -73,7 +73,7 @@ def test_the_signals_are_those_of_the_immediate_backend(project):
 
 
 def test_priorities_delays_and_queues(project):
-    project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other"]\n')
+    project.append("mysite/settings.py", 'TASKS["default"]["QUEUES"] = ["default", "other"]\ndel TASKS["default"]["OPTIONS"]\n')
     priorities = [-100, -10, -1, 0, 1, 2, 5, 10, 50, 100]
     delayed = int(project.shell(f"""
 import datetime

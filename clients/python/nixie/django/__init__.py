@@ -2,5 +2,6 @@
 from ._backend import NixieBackend
 from ._handler import current_message, run_task
 from ._names import UnknownTask
+from ._result import TaskDiscarded, TaskFailed
 
-__all__ = ["NixieBackend", "UnknownTask", "current_message", "run_task"]
+__all__ = ["NixieBackend", "TaskDiscarded", "TaskFailed", "UnknownTask", "current_message", "run_task"]

@@ -1,4 +1,4 @@
-"""Enqueues Django's tasks."""
+"""Enqueues Django's tasks, and offers their results and their cancellation."""
 import dataclasses
 import functools
 import logging
@@ -21,18 +21,20 @@ from .._client import Client
 from .._errors import POSTPONE_SECONDS_MAX
 from . import _commit, _outbox, _sentry
 from ._payload import encode_call, message_fields
+from ._result import NixieTaskResult, build_result, expected_task
 from ._task import MAX_RETRIES_MAX, NixieTask
+from ._tracker import Tracker
 
 log = logging.getLogger("nixie")
 
-OPTIONS = ("server", "token", "cacert", "enqueue_seconds", "on_commit", "outbox", "deploy_seconds")
+OPTIONS = ("server", "token", "cacert", "enqueue_seconds", "on_commit", "outbox", "deploy_seconds", "results")
 ENQUEUE_SECONDS_DEFAULT = 5
 
 
 @functools.cache
-def shared_producer(server: str | None, token: str | None, cacert: str | None, retry_seconds: float) -> Client:
+def shared_client(server: str | None, token: str | None, cacert: str | None, **timeouts: float) -> Client:
     """Django creates a backend for each thread or async request, so a client of its own would not reuse connections."""
-    return Client(server, token=token, cacert=cacert, retry_seconds=retry_seconds)
+    return Client(server, token=token, cacert=cacert, **timeouts)
 
 
 def log_unsent(task: Task, payload: str, error: BaseException) -> None:
@@ -40,12 +42,12 @@ def log_unsent(task: Task, payload: str, error: BaseException) -> None:
         log.error("cannot send the task %s to the queue %s after its commit: %s", task.module_path, task.queue_name, payload, exc_info=error)
 
 
-def prepare_for_later(result: TaskResult) -> tuple[TaskResult, str]:
-    """Returns the result with a UUID, and the payload, of a task that the server gets after `enqueue` has returned."""
+def with_uuid(result: TaskResult) -> tuple[TaskResult, str]:
+    """Returns the result with a UUID, and the payload. The server may get such a task only after `enqueue` has returned."""
     if message_fields(result.task).get("delay_seconds", 0) > POSTPONE_SECONDS_MAX:
         raise InvalidTask("run_after must be at most 365 days ahead")
     result = dataclasses.replace(result, id=str(uuid.uuid4()))
-    return result, encode_call(result, result.id)
+    return result, encode_call(result, result.id, with_time=isinstance(result, NixieTaskResult))
 
 
 class NixieBackend(BaseTaskBackend):
@@ -64,6 +66,9 @@ class NixieBackend(BaseTaskBackend):
         self.deploy_seconds = self.options.get("deploy_seconds", 0)
         if type(self.deploy_seconds) not in (int, float) or not 0 <= self.deploy_seconds < math.inf:
             raise ImproperlyConfigured(f"deploy_seconds of TASKS[{alias!r}] must be a number of at least 0")
+        self.supports_get_result = self.options.get("results", False)
+        if not isinstance(self.supports_get_result, bool):
+            raise ImproperlyConfigured(f"results of TASKS[{alias!r}] must be True or False")
         self._database, self.outbox_database = self._database_option("on_commit"), self._database_option("outbox")
         if self._database is not None and self.outbox_database is not None:
             raise ImproperlyConfigured(f"TASKS[{alias!r}] has both on_commit and outbox; remove on_commit, which outbox replaces")
@@ -110,17 +115,43 @@ class NixieBackend(BaseTaskBackend):
         await task_enqueued.asend(type(self), task_result=result)
         return result
 
+    def get_result(self, result_id: str) -> TaskResult:
+        if not self.supports_get_result:
+            raise NotImplementedError(f'retrieving or refreshing results needs "results": True in the OPTIONS of TASKS[{self.alias!r}]')
+        task = expected_task.get()
+        return build_result(str(result_id), self._tracker(task).find(str(result_id)), self.alias, task)
+
+    def cancel(self, result_id: str) -> bool:
+        """Returns True if the task will not run, and False if it is running or has finished. A rollback does not undo it.
+
+        Raises TaskResultDoesNotExist for an unknown ID, and UnavailableError if the server does not get the task in `enqueue_seconds`.
+        """
+        return self._tracker(None).cancel(str(result_id), self._enqueue_seconds)
+
+    async def acancel(self, result_id: str) -> bool:
+        return await sync_to_async(self.cancel)(result_id)  # type: ignore[no-any-return]
+
+    def _tracker(self, task: Task | None) -> Tracker:
+        patient = shared_client(**self._connection, timeout=self._enqueue_seconds, retry_seconds=self._enqueue_seconds)
+        hasty = shared_client(**self._connection, timeout=self._enqueue_seconds / 3, retry_seconds=0)
+        return Tracker(patient._transport, hasty._transport, self.queues, task and task.queue_name, self._database, self.outbox_database)
+
     def _new_result(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
+        result_class = NixieTaskResult if self.supports_get_result else TaskResult
         # The constructor copies the arguments as JSON values, or raises a TypeError.
-        return TaskResult(task=task, id="", status=TaskResultStatus.READY, enqueued_at=timezone.now(), started_at=None, finished_at=None,
-                          last_attempted_at=None, args=args, kwargs=kwargs, backend=self.alias, errors=[], worker_ids=[])
+        return result_class(task=task, id="", status=TaskResultStatus.READY, enqueued_at=timezone.now(), started_at=None, finished_at=None,
+                            last_attempted_at=None, args=args, kwargs=kwargs, backend=self.alias, errors=[], worker_ids=[])
 
     def _send(self, task: Task, payload: str, deadline: float, task_id: str | None = None, *, retry: bool = True) -> int:
-        client = shared_producer(**self._connection, retry_seconds=self._enqueue_seconds)
+        client = shared_client(**self._connection, retry_seconds=self._enqueue_seconds)
         return client._enqueue_until(deadline, task.queue_name, payload, message_fields(task, task_id), retry=retry)
 
     def _send_now(self, result: TaskResult, deadline: float) -> TaskResult:
+        if self.supports_get_result:  # the role `track` cannot read a message by its ID
+            result, payload = with_uuid(result)
+            self._send(result.task, payload, deadline, result.id)
+            return result
         return dataclasses.replace(result, id=str(self._send(result.task, encode_call(result), deadline)))
 
     def _defer(self, result: TaskResult) -> TaskResult | None:
@@ -128,26 +159,28 @@ class NixieBackend(BaseTaskBackend):
         connection = connections[self._database]
         if not _commit.is_in_transaction(connection):
             return None
-        result, payload = prepare_for_later(result)
+        result, payload = with_uuid(result)
 
         def send(retry: bool) -> None:
             self._send(result.task, payload, time.monotonic() + self._enqueue_seconds, result.id, retry=retry)
             task_enqueued.send_robust(type(self), task_result=result)
 
-        _commit.send_on_commit(connection, result.id, send, functools.partial(log_unsent, result.task, payload))
+        message = {"queue": result.task.queue_name, "payload": payload} | message_fields(result.task)
+        _commit.send_on_commit(connection, result.id, message, send, functools.partial(log_unsent, result.task, payload))
         return result
 
     def _insert(self, result: TaskResult) -> TaskResult:
         """Never contacts the server. Only the signal waits for the commit."""
         connection = connections[self.outbox_database]
-        result, payload = prepare_for_later(result)
-        _outbox.insert(connection, result.id, result.task.queue_name, {"payload": payload} | message_fields(result.task, result.id))
+        result, payload = with_uuid(result)
+        queue, message = result.task.queue_name, {"payload": payload} | message_fields(result.task, result.id)
+        _outbox.insert(connection, result.id, queue, message)
 
         def announce(_retry: bool = False) -> None:
             task_enqueued.send_robust(type(self), task_result=result)
 
         if _commit.is_in_transaction(connection):
-            _commit.send_on_commit(connection, result.id, announce, lambda _error: None)
+            _commit.send_on_commit(connection, result.id, message | {"queue": queue}, announce, lambda _error: None)
         else:
             announce()
         return result

@@ -6,6 +6,8 @@ It adds to the callbacks of Django's `on_commit`, and closes four gaps:
 2. If a callback raises, Django drops the later ones, although the transaction has committed.
 3. With autocommit turned off, Django refuses a callback, or does not call it at the commit.
 4. The transaction around a test never commits, so `drain` sends the tasks that wait only for that one.
+
+Until the commit, the transaction can read and cancel its own tasks here.
 """
 import contextlib
 import weakref
@@ -13,6 +15,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._errors import UnavailableError
+from .._lookup import Document
 from .._transport import Transport
 
 RETRIED_FAILURES_MAX = 2  # sends in a row; further ones get a single attempt, so that an outage does not hold up a request for each task
@@ -38,8 +41,10 @@ class _EarlierSavepoints(set[str]):
 class _Callback:
     """Sends at most once to each server. A task from `setUpTestData` outlives the temporary server of one test."""
 
-    def __init__(self, task_id: str, send: Send, log_unsent: LogUnsent, connection: Any) -> None:
-        self.task_id = task_id
+    def __init__(self, task_id: str, message: Document, send: Send, log_unsent: LogUnsent, connection: Any) -> None:
+        self.task_id, self.message = task_id, message
+        self.is_cancelled = False
+        self.before_commit: Callable[[], None] | None = None
         self.application_block = next((block for block in connection.atomic_blocks if not block._from_testcase), None)  # the outermost
         self.is_manual = not (connection.in_atomic_block and connection.commit_on_exit)
         self._send, self._log_unsent = send, log_unsent
@@ -51,7 +56,7 @@ class _Callback:
         return Transport.replacement in self._servers
 
     def __call__(self) -> None:
-        if self.has_run():
+        if self.has_run() or self.is_cancelled:
             return
         earlier_failures = 0 if self._previous is None else self._previous._failures_in_a_row
         try:
@@ -64,7 +69,7 @@ class _Callback:
             self._servers.append(Transport.replacement)
 
     def give_up(self, error: BaseException) -> None:
-        if not self.has_run():
+        if not self.has_run() and not self.is_cancelled:
             self._servers.append(Transport.replacement)
             self._log_unsent(error)
 
@@ -75,15 +80,16 @@ def is_in_transaction(connection: Any) -> bool:
     return bool(connection.in_atomic_block or not autocommit)
 
 
-def send_on_commit(connection: Any, task_id: str, send: Send, log_unsent: LogUnsent) -> None:
+def send_on_commit(connection: Any, task_id: str, message: Document, send: Send, log_unsent: LogUnsent) -> None:
     """The connection must be in a transaction."""
     if not connection.in_atomic_block:
         connection.ensure_connection()  # connecting would drop the callbacks
-    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(task_id, send, log_unsent, connection), False))
+    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(task_id, message, send, log_unsent, connection), False))
     if connection not in _connections:
         _connections.add(connection)
         _send_despite_failed_callbacks(connection)
         _send_after_manual_commits(connection)
+        _prepare_commits(connection)
 
 
 def send_committed_in_test() -> None:
@@ -97,6 +103,11 @@ def send_committed_in_test() -> None:
 
 def waiting_task_ids(connection: Any) -> set[str]:
     return {callback.task_id for callback in _callbacks(connection) if not callback.has_run()}
+
+
+def waiting_task(connection: Any, task_id: str) -> _Callback | None:
+    """Finds a task of the connection's open transaction, which nobody else can see yet."""
+    return next((callback for callback in _callbacks(connection) if callback.task_id == task_id and not callback.has_run()), None)
 
 
 def _callbacks(connection: Any) -> list[_Callback]:
@@ -129,6 +140,18 @@ def _send_despite_failed_callbacks(connection: Any) -> None:
                 raise
 
     connection.run_and_clear_commit_hooks = run_hooks_and_send
+
+
+def _prepare_commits(connection: Any) -> None:
+    commit = connection.commit
+
+    def prepare_and_commit() -> None:
+        for callback in _callbacks(connection):
+            if callback.before_commit is not None:
+                callback.before_commit()
+        commit()
+
+    connection.commit = prepare_and_commit
 
 
 def _send_after_manual_commits(connection: Any) -> None:

@@ -12,7 +12,6 @@ from datetime import datetime
 from typing import Any
 
 from asgiref.sync import SyncToAsync, async_to_sync
-from django.conf import settings
 from django.core.cache import caches
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, Task, TaskContext, TaskResult, TaskResultStatus, task_backends
 from django.tasks.base import TaskError
@@ -28,7 +27,8 @@ from .._shared_loop import SharedLoop
 from . import _sentry
 from ._backend import NixieBackend
 from ._names import UnknownTask, find_task, remaining_wait
-from ._payload import as_enqueued, read_call
+from ._payload import as_enqueued, django_time, read_call
+from ._result import NixieTaskResult, keep_return_value
 
 log = logging.getLogger("nixie")
 
@@ -41,10 +41,7 @@ def current_message() -> Message | None:
 
 
 def enqueue_time(message: Message) -> datetime | None:
-    if "created_at" not in message.raw:
-        return None
-    time = datetime.fromisoformat(message.raw["created_at"] + "+00:00")
-    return time if settings.USE_TZ else time.astimezone().replace(tzinfo=None)
+    return django_time(message.raw["created_at"]) if "created_at" in message.raw else None
 
 
 def finish(result: TaskResult, status: TaskResultStatus, *, errors: list[TaskError], value: object = None) -> None:
@@ -63,6 +60,11 @@ def find_or_postpone(name: str, message: Message, backend: str) -> Task:
             raise
     log.warning("%r waits for a worker that has the task %s", message, name)
     raise PostponeUnstarted(delay)
+
+
+def stores_results(alias: str) -> bool:
+    backend = task_backends[alias] if alias in task_backends else None
+    return isinstance(backend, NixieBackend) and backend.supports_get_result
 
 
 def run_on_loop(start: Callable[[], Any], message: Message, *, has_started: bool) -> object:
@@ -99,9 +101,11 @@ def run_attempt(message: Message, backend: str) -> None:
     now = timezone.now()
     # Django counts the attempts by the workers, of which the earlier ones are not known here.
     workers = [""] * (message.attempt - 1) + [worker_name(None)]
-    result = TaskResult(task=task, id=call["id"], status=TaskResultStatus.RUNNING, enqueued_at=enqueue_time(message), started_at=now,
-                        finished_at=None, last_attempted_at=now, args=call["args"], kwargs=call["kwargs"], backend=task.backend, errors=[],
-                        worker_ids=workers)
+    has_results = stores_results(backend)
+    result_class = NixieTaskResult if has_results else TaskResult
+    result = result_class(task=task, id=call["id"], status=TaskResultStatus.RUNNING, enqueued_at=enqueue_time(message), started_at=now,
+                          finished_at=None, last_attempted_at=now, args=call["args"], kwargs=call["kwargs"], backend=task.backend,
+                          errors=[], worker_ids=workers)
     task_started.send_robust(NixieBackend, task_result=result)
     try:
         value = call_task(result, message)
@@ -113,6 +117,8 @@ def run_attempt(message: Message, backend: str) -> None:
         with _sentry.without_attempt_event():
             finish(result, TaskResultStatus.FAILED, errors=[TaskError(exception_class_path=path, traceback=traceback.format_exc())])
         raise
+    if has_results:
+        keep_return_value(message, value)
     finish(result, TaskResultStatus.SUCCESSFUL, errors=[], value=value)
 
 
@@ -127,7 +133,7 @@ def run_task(message: Message, *, backend: str = DEFAULT_TASK_BACKEND_ALIAS) -> 
     """The handler for the messages of NixieBackend. Each attempt sends `task_started` and `task_finished`.
 
     The task gets a copy of the context variables, and a worker replaces the thread afterwards. `backend` is the entry in TASKS whose
-    `deploy_seconds` applies.
+    `deploy_seconds` and `results` apply.
     """
     def run() -> None:
         _current_message.set(message)

@@ -12,6 +12,7 @@ from django.db.models.functions import Now
 from django.tasks import task_backends
 from django.tasks.exceptions import InvalidTask
 
+from .._lookup import Document
 from .._transport import Transport, encode, queue_path
 from . import _commit
 
@@ -53,6 +54,20 @@ def insert(connection: Any, task_id: str, queue: str, message: dict[str, Any]) -
     with transaction.mark_for_rollback_on_error(connection.alias), connection.cursor() as cursor:
         cursor.execute("INSERT INTO nixie_outbox (uuid, queue, message) VALUES (%s, %s, %s)",
                        [uuid.UUID(task_id).hex, queue, json.dumps(message)])
+
+
+def read(database: str, task_id: str) -> Document | None:
+    """Returns the message of the task's row, with its `queue`."""
+    if not apps.is_installed(APPLICATION):
+        raise ImproperlyConfigured(MISSING_APPLICATION)
+    row = apps.get_model(MODEL).objects.using(database).filter(uuid=task_id).values_list("queue", "message").first()
+    return None if row is None else {**json.loads(row[1]), "queue": row[0]}
+
+
+def delete(database: str, task_id: str) -> None:
+    """Only for an uncommitted row. The server may already have read any other."""
+    with transaction.mark_for_rollback_on_error(database), connections[database].cursor() as cursor:
+        cursor.execute("DELETE FROM nixie_outbox WHERE uuid = %s", [uuid.UUID(task_id).hex])
 
 
 def forward_in_test(transport: Transport) -> None:

@@ -27,6 +27,7 @@ def after(seconds):
 
 @committing
 def test_an_enqueue_only_inserts_a_row(enqueue, monkeypatch, django_assert_num_queries):
+    monkeypatch.setattr(record.get_backend(), "supports_get_result", False)
     monkeypatch.delattr(Transport, "__init__")
     monkeypatch.delattr(Transport, "attempt")
     with django_assert_num_queries(1):
@@ -34,9 +35,8 @@ def test_an_enqueue_only_inserts_a_row(enqueue, monkeypatch, django_assert_num_q
     row = Row.objects.get()
     assert (row.uuid, row.queue) == (uuid.UUID(result.id), "default")
     payload = json.dumps({"task": "store.tasks.record", "args": [1], "kwargs": {}, "nixie_task_id": result.id})
-    assert json.loads(row.message) == {"payload": payload, "key": "store.tasks.record", "priority": 3, "properties": {"message_id": result.id}}
-    with pytest.raises(NotImplementedError):
-        result.refresh()
+    assert json.loads(row.message) == {"payload": payload, "key": "store.tasks.record", "priority": 3,
+                                       "headers": {"nixie-uid": result.id}, "properties": {"message_id": result.id}}
 
 
 def test_any_text_arrives_unchanged(drain):
