@@ -63,6 +63,7 @@ func (c *Client) Close() {
 }
 
 // Job is a message to enqueue. A zero field selects the queue's default, and durations are rounded up to seconds.
+// See also [Job.WithUID].
 type Job struct {
 	// Payload is sent unchanged if it is a string or a []byte, and as JSON otherwise.
 	Payload any
@@ -116,7 +117,7 @@ func encodePayload(payload any) ([]byte, error) {
 
 func (c *Client) encodeJob(job Job) (encodedJob, error) {
 	payload, err := encodePayload(job.Payload)
-	if err = cmp.Or(err, checkDuration("Delay", job.Delay), checkDuration("TTL", job.TTL)); err != nil {
+	if err = cmp.Or(err, checkDuration("Delay", job.Delay), checkDuration("TTL", job.TTL), checkDeclaredUID(job.Headers)); err != nil {
 		return encodedJob{}, err
 	}
 	if !utf8.ValidString(job.Key) || !utf8.ValidString(job.IdempotencyKey) { // JSON would make distinct keys equal

@@ -16,6 +16,7 @@ type action struct {
 	Lease  string `json:"lease"`
 	Action string `json:"action"`
 	failure
+	handlerResult
 	Permanent    bool  `json:"permanent,omitempty"`
 	DelaySeconds int64 `json:"delay_seconds,omitempty"`
 	Unstarted    bool  `json:"unstarted,omitempty"` // the handler was never called, so the delivery counts against no limit
@@ -117,14 +118,19 @@ func (d *delivery) handle(ctx context.Context) {
 	d.goroutine.Store(goroutineHeader())
 	var postponed *PostponeError
 	var isPermanent bool
+	var returned atomic.Pointer[handlerResult]
 	protect(func() error {
-		err := d.handler(ctx, d.message.message())
+		err := d.handler(context.WithValue(ctx, resultKey{}, &returned), d.message.message())
 		isPermanent = !errors.As(err, &postponed) && errors.Is(err, ErrPermanent) // these call the application's methods
 		return err
 	}, func(err error) {
 		switch {
 		case err == nil:
-			d.outcome <- action{Action: "succeed"}
+			success := action{Action: "succeed"}
+			if stored := returned.Load(); stored != nil {
+				success.handlerResult = *stored
+			}
+			d.outcome <- success
 		case postponed != nil:
 			d.outcome <- action{Action: "release", DelaySeconds: roundUp(postponed.delay)}
 		case ctx.Err() != nil: // an error that follows the cancellation is not the message's fault

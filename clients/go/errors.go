@@ -3,6 +3,7 @@ package nixie
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 )
 
@@ -10,6 +11,9 @@ const maxPostponement = 365 * 24 * time.Hour
 
 // ErrUnavailable means that no node was reachable and able to serve a request. The request may have taken effect.
 var ErrUnavailable = errors.New("the server is unavailable")
+
+// ErrMessageNotFound means that the queue has no message with the uid, for example after its retention, or does not exist.
+var ErrMessageNotFound = errors.New("the message was not found")
 
 // ErrPermanent dead-letters a message without further attempts, if the handler's error wraps it. See also [Permanent].
 var ErrPermanent = errors.New("permanent error")
@@ -52,6 +56,12 @@ func nixieStatusOf(err error) int {
 		return 0
 	}
 	return statusOf(err)
+}
+
+// isOldNodeRefusal reports whether a cluster lacks a feature until its last node has been upgraded.
+func isOldNodeRefusal(err error) bool {
+	var refusal *APIError
+	return nixieStatusOf(err) == http.StatusConflict && errors.As(err, &refusal) && refusal.Title == "upgrade incomplete"
 }
 
 // wrap prefixes an error that leaves the package. It returns nil for nil.

@@ -106,6 +106,9 @@ func (s *settler) collect(first item) []item {
 }
 
 func (a *action) size() int {
+	if a.Result != nil {
+		return len(*a.Result)
+	}
 	return len(a.Error) + len(a.Detail)
 }
 
@@ -128,6 +131,10 @@ func (s *settler) settle(batch []item) {
 		s.settle(batch[len(batch)/2:])
 		return
 	}
+	if (isBodyRefused || isResultRefusal(err)) && s.dropResults(batch, err) {
+		s.settle(batch)
+		return
+	}
 	if isBodyRefused && isProxyRefusal(err) && batch[0].action.canShorten() {
 		s.logger.Warn("nixie: a proxy refused the failure, so it is sent with less text", "id", batch[0].action.ID, "error", err)
 		batch[0].action.shorten()
@@ -137,6 +144,7 @@ func (s *settler) settle(batch []item) {
 	if err != nil && status != http.StatusRequestEntityTooLarge && status != http.StatusNotFound { // 404: the queue was deleted
 		s.fail(err)
 	}
+	var repeated []item
 	for i, item := range batch {
 		var r result
 		if err == nil {
@@ -146,12 +154,18 @@ func (s *settler) settle(batch []item) {
 		}
 		if r.sentAt = sentAt; item.reply != nil {
 			item.reply <- r
+		} else if r.Error != nil && isResultRefusal(r.Error) && s.dropResults(batch[i:i+1], r.Error) {
+			item.action, item.holdsSlot = batch[i].action, false // this request has already claimed for the slot
+			repeated = append(repeated, item)
 		} else {
 			s.logResult(item.logged, r)
 		}
 	}
 	s.accept(reply.Messages, countSlots(batch))
-	s.unsettled.Add(-outcomes)
+	s.unsettled.Add(len(repeated) - outcomes)
+	if len(repeated) > 0 {
+		s.settle(repeated)
+	}
 }
 
 // logResult logs errors in the background, because an application's handler for them may be slow.
@@ -204,7 +218,7 @@ func (s *settler) send(batch []item) (settleReply, time.Time, error) {
 			}
 			s.inBackground(func() { s.accept(s.reclaim(claimID, freedSlots), freedSlots) })
 		}
-		if isProxyRefusal(err) && (len(batch) > 1 || actions[0].canShorten()) {
+		if isProxyRefusal(err) && (len(batch) > 1 || actions[0].canShorten() || actions[0].hasResult()) {
 			if refusals++; refusals > checkRounds {
 				return reply, sentAt, fmt.Errorf("%w: %w", errBodyRefused, err)
 			}

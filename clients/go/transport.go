@@ -156,8 +156,13 @@ func (t *transport) hasNewToken(refused string) bool {
 	return t.tokenFile != "" && t.loadToken() == nil && t.token.Load() != refused
 }
 
+// isRewrittenByProxies is true for a name that goes into the parameter path_name, with "-" in its place.
+func isRewrittenByProxies(name string) bool {
+	return strings.Contains(name, "/") || name == "." || name == ".." || name == "-"
+}
+
 func queuePath(queue, action string) string {
-	if strings.Contains(queue, "/") || queue == "." || queue == ".." || queue == "-" { // proxies rewrite such paths
+	if isRewrittenByProxies(queue) {
 		return "/queues/-/" + action + "?path_name=" + strings.ReplaceAll(url.QueryEscape(queue), "+", "%20")
 	}
 	return "/queues/" + url.PathEscape(queue) + "/" + action
@@ -180,9 +185,14 @@ func (e unavailableError) Is(target error) bool { return target == ErrUnavailabl
 
 // request repeats attempt for retryFor, so the request must be idempotent. The body is encoded for each attempt.
 func (t *transport) request(ctx context.Context, method, path string, body any, reply replyBody) error {
+	return t.retry(ctx, func() error { return t.attempt(ctx, method, path, nil, body, reply, t.timeout) })
+}
+
+// retry calls attempt until the server is available, for retryFor from the first failure.
+func (t *transport) retry(ctx context.Context, attempt func() error) error {
 	backoff := backoff{transport: t}
 	for {
-		err := t.attempt(ctx, method, path, nil, body, reply, t.timeout)
+		err := attempt()
 		if !errors.Is(err, ErrUnavailable) {
 			return err
 		}

@@ -19,6 +19,7 @@ const OPTION_NAMES = Object.keys({
   graceSeconds: true,
   permanent: true,
   middleware: true,
+  results: true,
   signal: true,
   waitSeconds: true,
 } satisfies Record<keyof (WorkerOptions & ReporterOptions), true>);

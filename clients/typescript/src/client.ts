@@ -1,7 +1,13 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { checkOptions, checkOptionsType, checkQueue } from './arguments.js';
 import { Connection, type Limits, retry } from './connection.js';
 import type { ConnectionOptions } from './options.js';
-import { isRefusal } from './response.js';
+import { milliseconds } from './process.js';
+import { isOldNodeRefusal, isRefusal } from './response.js';
+import { headersWithUid, markNotFound, type MessageOutcome, outcomeOf, type RawOutcome, uidPath } from './uids.js';
+
+const POLL_SECONDS = 10; // below the timeouts of common proxies
+const POLL_INTERVAL_MIN_MS = 100; // a server that is shutting down answers at once
 
 /** Text and bytes are sent as they are, and other objects as JSON. */
 export type Payload = string | Uint8Array | object;
@@ -18,6 +24,13 @@ export interface EnqueueOptions {
   maxRetries?: number | undefined;
   /** Deduplicates separate calls. Default: a random key, which deduplicates the retries of this call. */
   idempotencyKey?: string | number | undefined;
+  /** An address of up to 128 bytes for `outcome` and `cancelByUid`. It names the newest message that has it, and does not deduplicate. */
+  uid?: string | undefined;
+}
+
+export interface OutcomeOptions {
+  /** How long to wait until the message is done. It is rounded up, and may be `Infinity`. Default: 0. */
+  waitSeconds?: number | undefined;
 }
 
 export interface BatchItem extends EnqueueOptions {
@@ -78,7 +91,7 @@ function itemOf(payload: Payload, options: EnqueueOptions): BatchItem {
 
 function encode(item: BatchItem, connection: Connection): object {
   if (Object(item) !== item) throw new TypeError('a batch item must be an object with a payload');
-  const { payload, key, headers, priority, delaySeconds, ttlSeconds, maxRetries, idempotencyKey, ...unknown } = item;
+  const { payload, key, headers, priority, delaySeconds, ttlSeconds, maxRetries, idempotencyKey, uid, ...unknown } = item;
   // Without this check, a misspelled delay in JavaScript would deliver the message at once.
   for (const name of Object.keys(unknown)) throw new TypeError(`unknown option "${name}"`);
   // NaN and Infinity would be sent as null, which selects the default.
@@ -89,7 +102,7 @@ function encode(item: BatchItem, connection: Connection): object {
   return {
     ...encodePayload(payload),
     key: keyText(key),
-    headers,
+    headers: uid == null ? headers : headersWithUid(headers, uid),
     priority,
     delay_seconds: roundUp(delaySeconds),
     ttl_seconds: roundUp(ttlSeconds),
@@ -161,6 +174,58 @@ export class Client {
       if (isRefusal(error, 404)) return undefined;
       throw error;
     }
+  }
+
+  /**
+   * Resolves to the state of the message with the uid as soon as it is done, or else at the end of the wait. Rejects with a
+   * `MessageNotFoundError` if the uid is unknown. The token needs the role `track` or `read`.
+   */
+  async outcome(queue: string, uid: string, options: OutcomeOptions = {}): Promise<MessageOutcome> {
+    checkQueue(queue);
+    if (typeof options !== 'object') throw new TypeError('the options must be an object, such as { waitSeconds: 30 }');
+    const { waitSeconds = 0, ...unknown } = options;
+    for (const name of Object.keys(unknown)) throw new TypeError(`unknown option "${name}"`);
+    if (typeof waitSeconds !== 'number' || !(waitSeconds >= 0)) throw new RangeError('waitSeconds must be a number that is not negative');
+    const end = performance.now() + waitSeconds * 1000;
+    for (;;) {
+      const sentAt = performance.now();
+      const outcome = await this.#pollOutcome(queue, uid, end);
+      if (outcome.done || performance.now() >= end) return outcome;
+      await sleep(Math.max(0, sentAt + POLL_INTERVAL_MIN_MS - performance.now()));
+    }
+  }
+
+  /**
+   * Cancels the pending message with the uid. Resolves to true if it is now discarded, and to false if it is being processed, has
+   * succeeded or is dead. Rejects with a `MessageNotFoundError` if the uid is unknown. The token needs the role `track` or `operate`.
+   */
+  async cancelByUid(queue: string, uid: string): Promise<boolean> {
+    checkQueue(queue);
+    const path = uidPath(queue, uid);
+    try {
+      await this.#retry((limits) => this.#connection.deletePath(path, limits, { expect: 'queue' }));
+      return true;
+    } catch (error) {
+      if (isOldNodeRefusal(error) || !isRefusal(error, 409)) throw markNotFound(error);
+      return error.message.includes('is discarded'); // as in a retry after a lost response
+    }
+  }
+
+  /** One request with its retries. Their period starts at the first failure, because the request itself waits. */
+  async #pollOutcome(queue: string, uid: string, end: number): Promise<MessageOutcome> {
+    const { timeoutMs, retryMs } = this.#connection;
+    const limits = { timeoutMs, deadline: Infinity };
+    const attempt = async (): Promise<unknown> => {
+      const seconds = Math.min(POLL_SECONDS, Math.max(0, Math.ceil((end - performance.now()) / 1000)));
+      const pollLimits = { timeoutMs: milliseconds('timeoutSeconds', seconds + timeoutMs / 1000) };
+      try {
+        return await this.#connection.get(uidPath(queue, uid, seconds), pollLimits, { expect: 'outcome', waits: seconds > 0 });
+      } catch (error) {
+        limits.deadline = Math.min(limits.deadline, performance.now() + retryMs);
+        throw markNotFound(error);
+      }
+    };
+    return outcomeOf((await retry(attempt, limits)) as RawOutcome);
   }
 
   #post(queue: string, body: object): Promise<unknown> {

@@ -28,6 +28,8 @@ interface Details {
   /** A member by which a successful response is recognized as Nixie's. */
   expect?: string;
   headers?: Record<string, string>;
+  /** The server may hold the request, so it does not count toward the limit of requests in flight, where it would delay the others. */
+  waits?: boolean;
 }
 
 interface Request extends Details {
@@ -62,11 +64,19 @@ function readText(file: string | undefined): string | undefined {
   return file ? readFileSync(file, 'utf8').trim() : undefined;
 }
 
-/** Proxies rewrite `%2F` and `..` in a path, so such names go into the query. */
-function pathOf(queue: string, route: string): string {
+export function encodeQueue(queue: string): string {
   if (queue === '') throw new NixieError('the queue name is empty', { status: 422, transient: false });
-  const name = encodeURIComponent(queue);
-  return /\/|^[.-]*$/.test(queue) ? `/queues/-/${route}?path_name=${name}` : `/queues/${name}/${route}`;
+  return encodeURIComponent(queue);
+}
+
+/** Proxies rewrite `%2F` and `..` in a path, so such names go into the parameter `path_name`, with "-" in their place. */
+export function isRewrittenByProxies(name: string): boolean {
+  return /\/|^[.-]*$/.test(name);
+}
+
+function pathOf(queue: string, route: string): string {
+  const name = encodeQueue(queue);
+  return isRewrittenByProxies(queue) ? `/queues/-/${route}?path_name=${name}` : `/queues/${name}/${route}`;
 }
 
 export class Connection {
@@ -148,11 +158,16 @@ export class Connection {
   }
 
   delete(queue: string, route: string, limits: Limits, details?: Details): Promise<unknown> {
-    return this.#inTurn({ method: 'DELETE', path: pathOf(queue, route), body: undefined, ...details }, limits);
+    return this.deletePath(pathOf(queue, route), limits, details);
+  }
+
+  deletePath(path: string, limits: Limits, details?: Details): Promise<unknown> {
+    return this.#inTurn({ method: 'DELETE', path, body: undefined, ...details }, limits);
   }
 
   /** A request may wait for its turn beyond its deadline, unless all nodes have failed since the start of its retry period. */
   async #inTurn(request: Request, limits: Limits): Promise<unknown> {
+    if (request.waits) return this.#withFailover(request, limits);
     const turn = this.#requests.acquire();
     try {
       if (turn) {

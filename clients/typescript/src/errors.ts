@@ -33,18 +33,27 @@ export class NixieError extends Error {
   override readonly name = 'NixieError';
   /** The HTTP status, or undefined if there was no response. */
   readonly status: number | undefined;
+  /** The title of Nixie's refusal, such as "no such queue". */
+  readonly title: string | undefined;
   /** Whether the same request could succeed later. */
   readonly transient: boolean;
   /** The response's `Retry-After`, or 0. */
   readonly retryAfterSeconds: number;
 
-  constructor(message: string, options: { status?: number; transient: boolean; retryAfterSeconds?: number; cause?: unknown }) {
+  constructor(
+    message: string,
+    options: { status?: number; title?: string | undefined; transient: boolean; retryAfterSeconds?: number; cause?: unknown },
+  ) {
     super(message, options);
     this.status = options.status;
+    this.title = options.title;
     this.transient = options.transient;
     this.retryAfterSeconds = options.retryAfterSeconds ?? 0;
   }
 }
+
+/** The queue has no message with the uid, for example after its retention, or does not exist. */
+export class MessageNotFoundError extends NixieError {}
 
 export type ErrorClass = abstract new (...args: never[]) => unknown;
 

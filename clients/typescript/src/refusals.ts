@@ -1,6 +1,7 @@
 // Tells a proxy that refuses one request body from an outage. The rule is in src/engine/delivery/README.md, under "Refused outcomes".
 import { isTransient } from './connection.js';
 import { isProxyRefusal, isRefusal } from './response.js';
+import { dropResult, hasResult, isResultRefusal } from './results.js';
 
 const CHECK_ROUNDS = 3;
 const REFUSED_TEXT = 'a proxy refused the text of this error';
@@ -24,8 +25,8 @@ function shorten(action: Record<string, unknown>): void {
 }
 
 /**
- * Calls `send`, which must send `action`. While a proxy or an older server refuses that body, it shortens the action in place and sends it
- * again.
+ * Calls `send`, which must send `action`. While a proxy or an older server refuses that body, or Nixie refuses its result, it shortens the
+ * action in place and sends it again.
  */
 export async function sendOrShorten<T>(
   action: Record<string, unknown>,
@@ -42,11 +43,19 @@ export async function sendOrShorten<T>(
         delete action.unstarted; // a server up to 0.9 refuses it
         continue;
       }
-      if (!isProxyRefusal(error) || action.error_class === undefined) throw error;
+      if (hasResult(action) && isResultRefusal(error)) {
+        dropResult(action, error, warn);
+        continue;
+      }
+      if (!isProxyRefusal(error) || (action.error_class === undefined && !hasResult(action))) throw error;
       refusals++;
       if (error.status === 413 || refusals > CHECK_ROUNDS) {
-        warn(`a proxy refused the failure, so it is sent with less text: ${error.message}`);
-        shorten(action);
+        if (hasResult(action)) {
+          dropResult(action, error, warn);
+        } else {
+          warn(`a proxy refused the failure, so it is sent with less text: ${error.message}`);
+          shorten(action);
+        }
         refusals = 0;
       } else if (!(await answersEmptyRequests(sendEmpty, refusals))) {
         throw error;

@@ -39,7 +39,7 @@ export function isNixieProblem(status: number, body: Record<string, unknown>): b
 export function errorOf({ status, title, detail, errors }: Problem, retryAfterSeconds = 0): NixieError {
   const reason = errors?.map(({ field, message }) => `${field} ${message}`).join('; ') ?? detail ?? title;
   const transient = isTransientStatus(status);
-  return new NixieError(`HTTP ${String(status)}${reason ? `: ${reason}` : ''}`, { status, transient, retryAfterSeconds });
+  return new NixieError(`HTTP ${String(status)}${reason ? `: ${reason}` : ''}`, { status, title, transient, retryAfterSeconds });
 }
 
 export function foreignError({ status, retryAfterSeconds }: Response, hasNixieAnswered: boolean): NixieError {
@@ -50,6 +50,11 @@ export function foreignError({ status, retryAfterSeconds }: Response, hasNixieAn
 /** Whether Nixie itself has answered with one of the statuses. */
 export function isRefusal(error: unknown, ...statuses: number[]): error is NixieError {
   return error instanceof NixieError && !(error instanceof ForeignError) && statuses.includes(error.status ?? 0);
+}
+
+/** Whether a cluster lacks a feature until its last node has been upgraded. */
+export function isOldNodeRefusal(error: unknown): boolean {
+  return isRefusal(error, 409) && error.title === 'upgrade incomplete';
 }
 
 /** Whether another server has answered with a status that can be about the request's body. */

@@ -3,6 +3,7 @@ import { type Connection, isTransient, type Limits } from './connection.js';
 import { isProxyRefusal, type Problem } from './response.js';
 
 const BATCH_MAX = 100;
+const BATCH_RESULTS_MAX = 1 << 20; // in characters
 
 export interface Result {
   status?: string;
@@ -12,6 +13,8 @@ export interface Result {
 
 interface Batch {
   items: object[];
+  /** The length of the handlers' results in the items. */
+  size: number;
   limits: Limits;
   results: Promise<Result[]>;
 }
@@ -42,8 +45,10 @@ export class Settler {
   }
 
   /** A first attempt. If the batch is refused, for example for its size, the item is sent again alone. */
-  async sendInBatch(item: object, limits: Limits): Promise<Result | undefined> {
-    const { items, results } = this.#batchFor(limits);
+  async sendInBatch(item: Record<string, unknown>, limits: Limits): Promise<Result | undefined> {
+    const batch = this.#batchFor(limits);
+    const { items, results } = batch;
+    if (typeof item.result === 'string') batch.size += item.result.length;
     const index = items.push(item) - 1;
     try {
       return (await results)[index];
@@ -55,7 +60,8 @@ export class Settler {
 
   #batchFor(limits: Limits): Batch {
     const open = this.#open;
-    if (open && open.items.length < BATCH_MAX && open.limits.timeoutMs === limits.timeoutMs && open.limits.signal === limits.signal) {
+    const hasRoom = open && open.items.length < BATCH_MAX && open.size < BATCH_RESULTS_MAX;
+    if (hasRoom && open.limits.timeoutMs === limits.timeoutMs && open.limits.signal === limits.signal) {
       return open;
     }
     const items: object[] = [];
@@ -65,6 +71,6 @@ export class Settler {
         resolve(this.sendFirst(items, limits));
       });
     });
-    return (this.#open = { items, limits, results });
+    return (this.#open = { items, size: 0, limits, results });
   }
 }

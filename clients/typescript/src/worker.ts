@@ -16,6 +16,7 @@ import { Presence } from './presence.js';
 import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds } from './process.js';
 import { sendOrShorten } from './refusals.js';
 import { errorOf } from './response.js';
+import { resultMembers } from './results.js';
 import { type Result, Settler } from './settler.js';
 import { listen } from './signals.js';
 
@@ -42,6 +43,8 @@ export interface WorkerOptions extends ProcessOptions {
   permanent?: readonly ErrorClass[] | undefined;
   /** Wraps the handler, for example in a span or a transaction. */
   middleware?: Middleware | undefined;
+  /** Stores what the handler returns, for `Client.outcome`. It is encoded like a payload, and must be UTF-8 of at most 64 KiB. */
+  results?: boolean | undefined;
   /** Receives the final failure of a message, with the thrown value. Default: `warn` if that is set, or else `console.error`. */
   logError?: ((message: string, error: unknown) => void) | undefined;
   /** Starts the shutdown, instead of SIGTERM and SIGINT. */
@@ -83,18 +86,26 @@ function leaseSecondsOf(claimed: Claimed): number {
   return Math.max(1, (parse(claimed.lease_expires_at) - parse(claimed.updated_at)) / 1000);
 }
 
-/** The attempt also waits for a call of `next` that the middleware has not awaited, so that a running handler is never a success. */
+/**
+ * The attempt also waits for a call of `next` that the middleware has not awaited, so that a running handler is never a success. It
+ * resolves to the handler's return value, which a middleware need not pass on.
+ */
 function combine(middleware: Middleware, handler: Handler): Handler {
   return async (message) => {
     const running = new Set<Promise<unknown>>();
+    let returned: unknown;
     await middleware(message, (passed = message) => {
       const call = Promise.resolve(passed).then(handler);
       const forget = (): unknown => running.delete(call);
       running.add(call);
-      call.then(forget, forget);
+      call.then((value) => {
+        returned = value;
+        forget();
+      }, forget);
       return call;
     });
     await Promise.all(running);
+    return returned;
   };
 }
 
@@ -109,6 +120,7 @@ class Worker {
   readonly #claimer: Claimer;
   readonly #settler: Settler;
   readonly #permanent: readonly ErrorClass[];
+  readonly #storesResults: boolean;
   readonly #stopping = new Latch();
   readonly #graceEnded = new Latch();
   #usedSlots = 0; // can exceed the concurrency, because an outcome and its claim both count
@@ -123,7 +135,7 @@ class Worker {
     handler: Handler,
     options: WorkerOptions,
   ) {
-    const { concurrency = 1, leaseSeconds, graceSeconds = Infinity, permanent = [], middleware } = options;
+    const { concurrency = 1, leaseSeconds, graceSeconds = Infinity, permanent = [], middleware, results = false } = options;
     checkQueue(queue);
     checkHandler(handler);
     if (middleware !== undefined) checkHandler(middleware, 'middleware');
@@ -141,6 +153,7 @@ class Worker {
     this.#claimer = new Claimer(this.#connection, queue, fields, this.#stopping.signal, this.#warnOfRetry);
     this.#settler = new Settler(this.#connection, queue, this.#sendWithClaim);
     this.#permanent = permanent;
+    this.#storesResults = results;
     setMaxListeners(0, this.#stopping.signal, this.#graceEnded.signal);
   }
 
@@ -296,8 +309,8 @@ class Worker {
         };
         timeLimit.set(claimed.max_attempt_seconds);
         const handler = this.#handler; // as a method, its frame would be named after this class
-        Promise.resolve(handler(messageOf(this.queue, claimed, cancelled.signal))).then(() => {
-          resolve({ action: 'succeed' });
+        Promise.resolve(handler(messageOf(this.queue, claimed, cancelled.signal))).then((returned) => {
+          resolve(this.#success(claimed, returned));
         }, reject);
       });
     } catch (error) {
@@ -311,6 +324,14 @@ class Worker {
       timeLimit.end();
       this.#graceEnded.listeners.delete(abandon);
     }
+  }
+
+  #success(claimed: Claimed, returned: unknown): Outcome {
+    if (!this.#storesResults) return { action: 'succeed' };
+    const warn = (text: string): void => {
+      this.#warn(`message ${String(claimed.id)}: ${text}`);
+    };
+    return { action: 'succeed', ...resultMembers(returned, warn) };
   }
 
   /**

@@ -6,6 +6,8 @@ import threading
 import urllib.parse
 import urllib.request
 
+from lib.faulty_proxy import FaultyProxy
+
 
 @contextlib.contextmanager
 def lossy_proxy(url):
@@ -74,3 +76,32 @@ def test_payloads_names_and_refusals(orders, node, refusing):
     for name in ("//shop/für alle?", "..", "-"):
         path = "/queues/-/messages?path_name=" + urllib.parse.quote(name, safe="")
         assert [m["payload"] for m in q.client.get(path).json["messages"]] == [name]
+
+
+def test_waits_for_outcomes_do_not_delay_other_requests(orders, node):
+    """There are more waits than the limit of requests in flight. The proxy never answers them."""
+    def hold_waits(exchange):
+        exchange.hang() if exchange.command == "GET" else exchange.relay()
+
+    q = orders()
+    with FaultyProxy(q.server.port) as proxy:
+        proxy.intercept = hold_waits
+        node(NIXIE_SERVER=proxy.address, code="""
+            const client = new nixie.Client({ timeoutSeconds: 3600 });
+            for (let i = 0; i < 130; i++) void client.outcome('orders', 'a', { waitSeconds: Infinity });
+            await client.enqueue('orders', 'x', { uid: 'a' });
+            process.exit();
+        """).finish()
+    assert len(q.all()) == 1
+
+
+def test_mistakes_with_uids_are_refused(node, refusing):
+    node(NIXIE_SERVER=refusing, code="""
+        const client = new nixie.Client();
+        await assert.rejects(client.enqueue('orders', 'x', { uid: 17 }), /must be a string/);
+        await assert.rejects(client.enqueue('orders', 'x', { uid: 'a', headers: 'b' }), /headers must be an object/);
+        await assert.rejects(client.cancelByUid('orders', undefined), /must be a string/);
+        await assert.rejects(client.outcome('orders', 'a', 30), /options must be an object/);
+        await assert.rejects(client.outcome('orders', 'a', { wait: 30 }), /unknown option "wait"/);
+        await assert.rejects(client.outcome('orders', 'a', { waitSeconds: '30' }), /must be a number/);
+    """).finish()

@@ -51,6 +51,18 @@ async function handle(message) {
     emit({ event: 'cancelled', id });
     throw message.signal.reason;
   }
+  if (job === 'return') return resultFor(argument, bytes.toString().split(' ')[2]);
+}
+
+function resultFor(kind, argument) {
+  if (kind === 'json') return JSON.parse(argument);
+  if (kind === 'hex') return Buffer.from(argument, 'hex');
+  if (kind === 'size') return 'é'.repeat(argument >> 1) + 'x'.repeat(argument % 2);
+  if (kind === 'not-unicode') return '\ud800';
+  if (kind === 'throwing') return { toJSON: () => JSON.parse('') };
+  const cycle = [];
+  cycle.push(cycle);
+  return cycle;
 }
 
 async function trace(message, next) {
@@ -83,6 +95,11 @@ const calls = {
     const state = await client.state(id);
     return state && [state.queue, state.status, state.retryCount, state.lastError ?? null];
   },
+  async outcome({ queue, uid, wait }) {
+    const { resultOmitted, errorClass, errorDetail, ...rest } = await client.outcome(queue, uid, { waitSeconds: wait });
+    return { ...rest, result_omitted: resultOmitted, error_class: errorClass, error_detail: errorDetail };
+  },
+  cancel_uid: ({ queue, uid }) => client.cancelByUid(queue, uid),
   report: ({ queue, message_id, wait }) =>
     (reporter ??= new nixie.Reporter({ ...connection, waitSeconds: wait })).report(queue, message_id, charge()),
   handle: ({ text }) => handle(nixie.createMessage(text)),
@@ -100,7 +117,8 @@ for await (const line of createInterface(process.stdin)) {
   try {
     emit({ result: (await calls[call](request)) ?? null });
   } catch (error) {
-    emit({ error: error.message, kind: error.transient ? 'unavailable' : error.status ? 'refused' : 'other', status: error.status });
+    const refusal = error instanceof nixie.MessageNotFoundError ? 'not_found' : 'refused';
+    emit({ error: error.message, kind: error.transient ? 'unavailable' : error.status ? refusal : 'other', status: error.status });
   }
   if (call.startsWith('work')) process.exit();
 }

@@ -7,12 +7,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -86,6 +88,34 @@ func handle(ctx context.Context, m *nixie.Message) error {
 	return nil
 }
 
+type panicking struct{}
+
+func (panicking) MarshalJSON() ([]byte, error) { panic("no JSON form") }
+
+func handleWithResult(ctx context.Context, m *nixie.Message) (result any, err error) {
+	words := strings.Split(string(m.Payload), " ")
+	if err := handle(ctx, m); err != nil || words[0] != "return" {
+		return nil, err
+	}
+	switch words[1] {
+	case "json":
+		err = json.Unmarshal([]byte(words[2]), &result)
+		return result, err
+	case "hex":
+		return hex.DecodeString(words[2])
+	case "size":
+		size, err := strconv.Atoi(words[2])
+		return strings.Repeat("é", size/2) + strings.Repeat("x", size%2), err
+	case "not-unicode":
+		return "\xff", nil
+	case "throwing":
+		return panicking{}, nil
+	}
+	cycle := object{}
+	cycle["self"] = cycle
+	return cycle, nil
+}
+
 func trace(next nixie.Handler) nixie.Handler {
 	return func(ctx context.Context, m *nixie.Message) error {
 		if string(m.Payload) == "reject" {
@@ -129,7 +159,7 @@ func misbehave(kind string, m *nixie.Message) error {
 }
 
 type job struct {
-	Text, Hex      *string
+	Text, Hex, UID *string
 	JSON           any
 	Key            string
 	Headers        object
@@ -141,13 +171,14 @@ type job struct {
 
 type request struct {
 	Call, Server, Token, CACert, Queue, Text, Name, Version string
+	UID                                                     string
 	Timeout, Retry, Wait, Lease, Grace                      float64
 	Concurrency                                             int
 	ID                                                      int64
 	MessageID                                               string `json:"message_id"`
 	Job                                                     job
 	Queues                                                  []string
-	Middleware                                              bool
+	Middleware, Results                                     bool
 	OwnClient                                               bool `json:"own_client"`
 	Jobs                                                    []job
 }
@@ -163,8 +194,12 @@ func (j job) convert() nixie.Job {
 	} else if j.Hex != nil {
 		payload, _ = hex.DecodeString(*j.Hex)
 	}
-	return nixie.Job{Payload: payload, Key: j.Key, Headers: j.Headers, Priority: j.Priority, Delay: seconds(j.Delay), TTL: seconds(j.TTL),
+	converted := nixie.Job{Payload: payload, Key: j.Key, Headers: j.Headers, Priority: j.Priority, Delay: seconds(j.Delay), TTL: seconds(j.TTL),
 		MaxRetries: j.MaxRetries, IdempotencyKey: j.IdempotencyKey}
+	if j.UID != nil {
+		return converted.WithUID(*j.UID)
+	}
+	return converted
 }
 
 var (
@@ -203,6 +238,16 @@ func call(ctx context.Context, r request) (_ any, err error) {
 			return []any{state.Queue, state.Status, state.RetryCount, nil}, nil
 		}
 		return []any{state.Queue, state.Status, state.RetryCount, state.LastError}, nil
+	case "outcome":
+		o, err := client.Outcome(ctx, r.Queue, r.UID, seconds(r.Wait))
+		members := object{"id": o.ID, "state": o.State, "done": o.Done, "result_omitted": o.ResultOmitted, "error": o.Error,
+			"error_class": o.ErrorClass, "error_detail": o.ErrorDetail}
+		if maps.DeleteFunc(members, func(_ string, value any) bool { return value == "" }); o.Result != nil {
+			members["result"] = string(o.Result)
+		}
+		return members, err
+	case "cancel_uid":
+		return client.CancelByUID(ctx, r.Queue, r.UID)
 	case "report":
 		if reporter == nil {
 			reporter = client.NewReporter(nixie.ReporterConfig{Wait: seconds(r.Wait)})
@@ -216,6 +261,9 @@ func call(ctx context.Context, r request) (_ any, err error) {
 		config := nixie.WorkerConfig{Concurrency: r.Concurrency, Lease: seconds(r.Lease), Grace: seconds(r.Grace), Name: r.Name, Version: r.Version}
 		if r.Middleware {
 			config.Middleware = trace
+		}
+		if r.Results {
+			return nil, client.WorkWithResults(ctx, r.Queue, handleWithResult, config)
 		}
 		err = client.Work(ctx, r.Queue, handle, config)
 	case "work_together":
@@ -246,6 +294,8 @@ func main() {
 			emit(object{"result": result})
 		case errors.Is(err, nixie.ErrUnavailable):
 			emit(object{"error": err.Error(), "kind": "unavailable"})
+		case errors.Is(err, nixie.ErrMessageNotFound) && errors.As(err, &refusal):
+			emit(object{"error": err.Error(), "kind": "not_found", "status": refusal.Status})
 		case errors.As(err, &refusal):
 			emit(object{"error": err.Error(), "kind": "refused", "status": refusal.Status})
 		default:

@@ -88,6 +88,29 @@ public final class Program {
         }
     }
 
+    static class Throwing {
+        public String getText() {
+            throw new AssertionError("no JSON form");
+        }
+    }
+
+    static Object handleWithResult(Message m) throws Exception {
+        handle(m);
+        String[] words = m.text().split(" ");
+        return !words[0].equals("return") ? null : switch (words[1]) {
+            case "json" -> JSON.readValue(words[2], Object.class);
+            case "hex" -> HexFormat.of().parseHex(words[2]);
+            case "size" -> "\u00e9".repeat(Integer.parseInt(words[2]) / 2) + "x".repeat(Integer.parseInt(words[2]) % 2);
+            case "not-unicode" -> "\ud800";
+            case "throwing" -> new Throwing();
+            default -> {
+                List<Object> cycle = new ArrayList<>();
+                cycle.add(cycle);
+                yield cycle;
+            }
+        };
+    }
+
     static void trace(Message m, Handler next) throws Exception {
         if (m.text().equals("reject")) {
             throw new PermanentException("rejected by the middleware");
@@ -154,6 +177,7 @@ public final class Program {
         Job.Builder job = Job.builder(j.has("hex") ? HexFormat.of().parseHex(j.get("hex").asText())
                 : j.has("text") ? j.get("text").asText() : j.get("json"));
         j.path("headers").fieldNames().forEachRemaining(name -> job.header(name, j.get("headers").get(name)));
+        ifSet(j, "uid", value -> job.uid(value.asText()));
         ifSet(j, "priority", value -> job.priority(value.asInt()));
         ifSet(j, "delay", value -> job.delay(seconds(value)));
         ifSet(j, "ttl", value -> job.ttl(seconds(value)));
@@ -190,6 +214,16 @@ public final class Program {
                 return client.state(r.get("id").asLong())
                         .map(state -> Arrays.asList(state.queue(), state.status(), state.retryCount(), state.lastError())).orElse(null);
             }
+            case "outcome" -> {
+                String uid = r.get("uid").asText();
+                MessageOutcome o = r.has("wait") ? client.outcome(queue, uid, seconds(r.get("wait"))) : client.outcome(queue, uid);
+                return JSON.createObjectNode().put("id", o.id()).put("state", o.state()).put("done", o.done()).put("result", o.result())
+                        .put("result_omitted", o.resultOmitted()).put("error", o.error()).put("error_class", o.errorClass())
+                        .put("error_detail", o.errorDetail());
+            }
+            case "cancel_uid" -> {
+                return client.cancelByUid(queue, r.get("uid").asText());
+            }
             case "work_together" -> {
                 List<Worker> workers = new ArrayList<>();
                 for (JsonNode name : r.get("queues")) {
@@ -212,8 +246,9 @@ public final class Program {
             }
             case "handle" -> handle(Message.builder(r.get("text").asText()).build());
             default -> {
-                var builder = Worker.builder(client, queue, Program::handle).permanent(NumberFormatException.class)
-                        .name(r.path("name").textValue()).version(r.path("version").textValue());
+                var builder = r.path("results").asBoolean() ? Worker.builderWithResults(client, queue, Program::handleWithResult)
+                        : Worker.builder(client, queue, Program::handle);
+                builder.permanent(NumberFormatException.class).name(r.path("name").textValue()).version(r.path("version").textValue());
                 ifSet(r, "concurrency", value -> builder.concurrency(value.asInt()));
                 ifSet(r, "lease", value -> builder.lease(seconds(value)));
                 ifSet(r, "grace", value -> builder.grace(seconds(value)));
@@ -234,7 +269,8 @@ public final class Program {
                 try {
                     answer.putPOJO("result", call(JSON.readTree(line)));
                 } catch (ApiException e) {
-                    answer.put("error", e.getMessage()).put("kind", "refused").put("status", e.status());
+                    String kind = e instanceof MessageNotFoundException ? "not_found" : "refused";
+                    answer.put("error", e.getMessage()).put("kind", kind).put("status", e.status());
                 } catch (Exception e) {
                     answer.put("error", e.getMessage()).put("kind", e instanceof UnavailableException ? "unavailable" : "other");
                 }

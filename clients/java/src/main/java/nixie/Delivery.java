@@ -20,6 +20,7 @@ final class Delivery {
     private final JsonNode claimed;
     private final long claimedAt = System.nanoTime();
     private volatile Throwable exception;
+    private volatile Object result; // a middleware may call the handler in another thread
 
     // Guarded by this object, so that an interruption never reaches the thread's next message.
     private Thread thread; // while the handler runs
@@ -84,8 +85,12 @@ final class Delivery {
         ObjectNode outcome = action("release");
         try {
             ObjectNode success = action("succeed"); // so that a lack of memory afterwards is not taken for a failure
-            session.middleware.handle(new Message(claimed, session.codec), session.handler);
+            Handler next = session.handler != null ? session.handler : message -> result = session.resultHandler.handle(message);
+            session.middleware.handle(new Message(claimed, session.codec), next);
             outcome = success;
+            if (result != null) {
+                Results.add(this, success, session.codec, result);
+            }
         } catch (Throwable e) {
             Throwable cause = Failures.unwrap(e);
             if (cause instanceof PostponeException postponement) {

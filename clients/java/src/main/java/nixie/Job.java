@@ -92,6 +92,14 @@ public final class Job {
             return this;
         }
 
+        /**
+         * An address of 1 to 128 bytes for {@link NixieClient#outcome} and {@link NixieClient#cancelByUid}. It names the queue's newest
+         * message that has it, and does not deduplicate.
+         */
+        public Builder uid(String uid) {
+            return header(Uids.HEADER, Uids.check(uid));
+        }
+
         public Job build() {
             return new Job(this);
         }

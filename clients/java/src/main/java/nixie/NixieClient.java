@@ -117,6 +117,31 @@ public final class NixieClient {
                 found.path("retry_count").asInt(), found.path("last_error").textValue()));
     }
 
+    /** Like {@link #outcome(String, String, Duration)}, without a wait. */
+    public MessageOutcome outcome(String queue, String uid) {
+        return outcome(queue, uid, Duration.ZERO);
+    }
+
+    /**
+     * Returns the state of the message with the uid as soon as it is done, or else at the end of the wait, which is rounded up to seconds.
+     * The token needs the role {@code track} or {@code read}.
+     *
+     * @throws MessageNotFoundException if the uid is unknown
+     */
+    public MessageOutcome outcome(String queue, String uid, Duration wait) {
+        return Uids.outcome(transport, queue, uid, wait);
+    }
+
+    /**
+     * Cancels the pending message with the uid. Returns true if it is now discarded, and false if it is being processed, has succeeded or
+     * is dead. The token needs the role {@code track} or {@code operate}.
+     *
+     * @throws MessageNotFoundException if the uid is unknown
+     */
+    public boolean cancelByUid(String queue, String uid) {
+        return Uids.cancel(transport, queue, uid);
+    }
+
     /** A setting overrides the environment. */
     public static final class Builder {
         private String server;

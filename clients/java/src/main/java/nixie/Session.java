@@ -50,7 +50,9 @@ final class Session {
     final Transport transport;
     final Codec codec;
     final String queue;
+    // One of these two is null.
     final Handler handler;
+    final ResultHandler resultHandler;
     final Middleware middleware;
     final List<Class<? extends Throwable>> permanent;
     final Settler settler;
@@ -83,6 +85,7 @@ final class Session {
         codec = settings.client.codec;
         queue = settings.queue;
         handler = settings.handler;
+        resultHandler = settings.resultHandler;
         middleware = settings.middleware;
         permanent = List.copyOf(settings.permanent);
         concurrency = settings.concurrency;

@@ -39,7 +39,8 @@ final class Settler {
         }
 
         int size() {
-            return action.path("error").asText().length() + action.path("detail").asText().length();
+            return action.path("error").asText().length() + action.path("detail").asText().length()
+                    + action.path("result").asText().length();
         }
     }
 
@@ -114,6 +115,15 @@ final class Settler {
         return found;
     }
 
+    /** Returns true if any item had a result. */
+    private static boolean dropResults(List<Item> batch, ApiException refusal) {
+        boolean found = false;
+        for (Item item : batch) {
+            found |= Results.drop(item.delivery, item.action, refusal);
+        }
+        return found;
+    }
+
     private void settle(List<Item> batch) throws InterruptedException {
         JsonNode messages = Json.API.missingNode(); // a refused claim is left to the poller, which meets the same error
         try {
@@ -135,6 +145,11 @@ final class Settler {
                 settle(batch.subList(batch.size() / 2, batch.size()));
                 return;
             }
+            if (e instanceof ApiException refusal && (isRefusedByProxy || Results.isResultRefusal(refusal))
+                    && dropResults(batch, refusal)) {
+                settle(batch);
+                return;
+            }
             Item first = batch.get(0);
             if (isRefusedByProxy && Refusals.canShorten(first.action)) {
                 NixieClient.LOG.log(WARNING, first.delivery + ": a proxy refused the failure, so it is sent with less text: " + e.getMessage());
@@ -154,9 +169,24 @@ final class Settler {
     private void apply(Item item, JsonNode result) {
         if (item.isExtension()) {
             item.delivery.applyExtension(result, sentAt);
-        } else {
+        } else if (!repeatWithoutResult(item, result.path("error"))) {
             logResult(item.delivery, result);
         }
+    }
+
+    /** Returns true if the item's error is about its result, and the success will be sent again. */
+    private boolean repeatWithoutResult(Item item, JsonNode error) {
+        if (error.isMissingNode()) {
+            return false;
+        }
+        ApiException refusal = Transport.refusal(error.path("status").asInt(), error);
+        if (!Results.isResultRefusal(refusal) || !Results.drop(item.delivery, item.action, refusal)) {
+            return false;
+        }
+        Item repeated = new Item(item.delivery, item.action);
+        repeated.holdsSlot = false; // the first request has already claimed for the slot
+        items.add(repeated);
+        return true;
     }
 
     private void logResult(Delivery delivery, JsonNode result) {
@@ -200,7 +230,8 @@ final class Settler {
                     batch.forEach(item -> item.holdsSlot = false);
                     session.startReclaimer(claimId, freedSlots);
                 }
-                if (Refusals.isProxyRefusal(e) && (batch.size() > 1 || Refusals.canShorten(batch.get(0).action))) {
+                ObjectNode first = batch.get(0).action;
+                if (Refusals.isProxyRefusal(e) && (batch.size() > 1 || Refusals.canShorten(first) || Results.hasResult(first))) {
                     if (++refusals > Refusals.CHECK_ROUNDS) {
                         throw (ApiException) e.getCause();
                     }

@@ -150,9 +150,17 @@ final class Transport {
     }
 
     static String queuePath(String queue, String action) {
-        String name = URLEncoder.encode(Arguments.queue(queue), UTF_8).replace("+", "%20");
-        boolean isRewritten = queue.contains("/") || DOT_NAMES.contains(queue); // by proxies
-        return isRewritten ? "/queues/-/" + action + "?path_name=" + name : "/queues/" + name + "/" + action;
+        String name = percentEncode(Arguments.queue(queue));
+        return isRewrittenByProxies(queue) ? "/queues/-/" + action + "?path_name=" + name : "/queues/" + name + "/" + action;
+    }
+
+    static String percentEncode(String name) {
+        return URLEncoder.encode(name, UTF_8).replace("+", "%20");
+    }
+
+    /** Returns true for a name that goes into the parameter {@code path_name}, with "-" in its place. */
+    static boolean isRewrittenByProxies(String name) {
+        return name.contains("/") || DOT_NAMES.contains(name);
     }
 
     /** Returns an array of a reply. It must have the given size, unless that is negative. */
@@ -171,11 +179,21 @@ final class Transport {
 
     /** Repeats {@link #attempt} for {@code retryFor}, so the request must be idempotent. */
     JsonNode request(String method, String path, Supplier<JsonNode> body, String expected) {
+        return retry(() -> attempt(method, path, Map.of(), body.get(), expected, timeout));
+    }
+
+    @FunctionalInterface
+    interface Attempt {
+        JsonNode send() throws InterruptedException;
+    }
+
+    /** Repeats the attempt until the server is available, for {@code retryFor} from the first failure. */
+    JsonNode retry(Attempt attempt) {
         Backoff backoff = new Backoff(this);
         try {
             while (true) {
                 try {
-                    return attempt(method, path, Map.of(), body.get(), expected, timeout);
+                    return attempt.send();
                 } catch (UnavailableException e) {
                     long delay = backoff.nextDelayMillis(e);
                     if (backoff.isExhausted()) {
@@ -185,9 +203,14 @@ final class Transport {
                 }
             }
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new UnavailableException("the request was interrupted", e, 0);
+            throw interrupted(e);
         }
+    }
+
+    /** Also restores the thread's interrupt status. */
+    static UnavailableException interrupted(InterruptedException cause) {
+        Thread.currentThread().interrupt();
+        return new UnavailableException("the request was interrupted", cause, 0);
     }
 
     /**
@@ -271,7 +294,7 @@ final class Transport {
         }
     }
 
-    private static ApiException refusal(int status, JsonNode problem) {
+    static ApiException refusal(int status, JsonNode problem) {
         StringJoiner fields = new StringJoiner("; ").setEmptyValue(problem.path("detail").asText(NOT_NIXIE));
         problem.path("errors").forEach(error -> fields.add(error.path("field").asText() + ": " + error.path("message").asText()));
         return new ApiException(status, problem.path("title").asText("HTTP error"), fields.toString(), isNixieProblem(status, problem));

@@ -22,7 +22,12 @@ public final class Worker implements AutoCloseable {
     }
 
     public static Builder builder(NixieClient client, String queue, Handler handler) {
-        return new Builder(client, queue, handler);
+        return new Builder(client, queue, Objects.requireNonNull(handler, "the handler is null"), null);
+    }
+
+    /** Builds a worker that stores its handler's results. If one cannot be stored, it logs a warning, and the message still succeeds. */
+    public static Builder builderWithResults(NixieClient client, String queue, ResultHandler handler) {
+        return new Builder(client, queue, null, Objects.requireNonNull(handler, "the handler is null"));
     }
 
     /**
@@ -91,7 +96,9 @@ public final class Worker implements AutoCloseable {
     public static final class Builder {
         final NixieClient client;
         final String queue;
+        // One of these two is null.
         final Handler handler;
+        final ResultHandler resultHandler;
         Middleware middleware = (message, next) -> next.handle(message);
         final List<Class<? extends Throwable>> permanent = new ArrayList<>(List.of(PermanentException.class));
         int concurrency = 1;
@@ -100,10 +107,11 @@ public final class Worker implements AutoCloseable {
         private String name;
         private String version;
 
-        private Builder(NixieClient client, String queue, Handler handler) {
+        private Builder(NixieClient client, String queue, Handler handler, ResultHandler resultHandler) {
             this.client = Objects.requireNonNull(client, "the client is null");
             this.queue = Arguments.queue(queue);
-            this.handler = Objects.requireNonNull(handler, "the handler is null");
+            this.handler = handler;
+            this.resultHandler = resultHandler;
         }
 
         /** The number of handlers that run at once. The default is 1. */

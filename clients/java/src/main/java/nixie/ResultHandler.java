@@ -1,0 +1,12 @@
+package nixie;
+
+/** A {@link Handler} whose success stores a result for {@link NixieClient#outcome}. See {@link Worker#builderWithResults}. */
+@FunctionalInterface
+public interface ResultHandler {
+    /**
+     * Has the outcomes of {@link Handler#handle}.
+     *
+     * @return the result, or null for none. It is encoded like the payload of a {@link Job}, and must be UTF-8 of at most 64 KiB.
+     */
+    Object handle(Message message) throws Exception;
+}
