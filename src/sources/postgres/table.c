@@ -1,7 +1,9 @@
 #include "sources/postgres/table.h"
 
+#include "base/be.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/number.h"
 #include "sources/postgres/connection.h"
 
 #include <inttypes.h>
@@ -279,6 +281,24 @@ static void add_digests(struct buf *sql, const struct outbox_key *keys, size_t c
     buf_add_str(sql, "}'::bigint[]");
 }
 
+static void add_uuids(struct buf *sql, const struct outbox_key *keys, size_t count) {
+    buf_add_str(sql, "decode('");
+    for (size_t i = 0; i < count; i++) {
+        char hex[2 * OUTBOX_UUID_BYTES];
+        number_put_hex(be_get64(keys[i].uuid), 16, hex);
+        number_put_hex(be_get64(keys[i].uuid + 8), 16, hex + 16);
+        buf_add(sql, hex, sizeof hex);
+    }
+    buf_add_str(sql, "', 'hex')");
+}
+
+static bool all_have_uuids(const struct outbox_key *keys, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (outbox_uuid_is_zero(keys[i].uuid))
+            return false;
+    return true;
+}
+
 static bool is_ascending(const struct outbox_key *keys, size_t count) {
     for (size_t i = 1; i < count; i++)
         if (keys[i].id <= keys[i - 1].id)
@@ -303,24 +323,30 @@ static void add_has_id(struct buf *sql, const struct outbox_key *keys, size_t co
 
 /* The ids select through the index, and the digest, which covers the id, decides.
  *
- * The keys of one batch are ascending. For them, a scan of the range costs PostgreSQL half as much as a lookup of each: width_bucket finds
- * the position of a row's id among the keys, and so the only digest that can match. A sparse range may hold the whole backlog of a full
- * queue, whose digests must not be computed. */
+ * The keys of one batch are ascending. For them, a scan of the range costs PostgreSQL half as much as a lookup of each, because a row's
+ * position gives the only key that can match. Without gaps, uuids that identify their rows also save the digests. A sparse range may hold
+ * the whole backlog of a full queue, whose digests must not be computed. */
 static void add_is_among(struct outbox_table *t, const struct outbox_key *keys, size_t count) {
     struct buf *sql = &t->sql;
-    if (is_ascending(keys, count) && count_gaps(keys, count) <= count) {
-        buf_printf(sql, "id BETWEEN %" PRId64 " AND %" PRId64 " AND %s = (", keys[0].id,
-                   keys[count - 1].id, t->digest);
-        add_digests(sql, keys, count);
-        buf_add_str(sql, ")[width_bucket(id::bigint, ");
-        add_ids(sql, keys, count);
-        buf_add_str(sql, ")]");
-    } else {
+    if (!is_ascending(keys, count) || count_gaps(keys, count) > count) {
         buf_add_str(sql, "id = ANY (");
         add_ids(sql, keys, count);
         buf_printf(sql, ") AND %s = ANY (", t->digest);
         add_digests(sql, keys, count);
         buf_add_byte(sql, ')');
+        return;
+    }
+    buf_printf(sql, "id BETWEEN %" PRId64 " AND %" PRId64 " AND ", keys[0].id, keys[count - 1].id);
+    if (count_gaps(keys, count) == 0 && all_have_uuids(keys, count)) {
+        buf_add_str(sql, "uuid_send(uuid::uuid) = substr(");
+        add_uuids(sql, keys, count);
+        buf_printf(sql, ", 16 * (id - %" PRId64 ")::int + 1, 16)", keys[0].id);
+    } else {
+        buf_printf(sql, "%s = (", t->digest);
+        add_digests(sql, keys, count);
+        buf_add_str(sql, ")[width_bucket(id::bigint, ");
+        add_ids(sql, keys, count);
+        buf_add_str(sql, ")]");
     }
 }
 
