@@ -34,6 +34,8 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 def pytest_addoption(parser):
     parser.addoption("--part", default="1/1", metavar="K/N", help="run every Nth file, starting with the Kth")
     parser.addoption("--split-files", action="store_true", help="let --part count tests instead of files")
+    parser.addoption("--library", choices=["python", "typescript", "go", "java", "all", "none"],
+                     help="run only the tests whose mark `library` has this value; `none` selects those without the mark")
     parser.addoption("--seed", type=int, help="replace the fixed seed of the random tests")
 
 
@@ -70,8 +72,15 @@ def pytest_make_collect_report(collector):
         yield
 
 
+def library_of(item):
+    mark = item.get_closest_marker("library")
+    return mark.args[0] if mark else "none"
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
+    if config.option.library:
+        items[:] = [item for item in items if library_of(item) == config.option.library]
     part, parts = map(int, config.getoption("part").split("/"))
     if config.option.split_files:
         items[:] = items[part - 1::parts]

@@ -1,7 +1,8 @@
 """The files that a step may read, and their hash.
 
 Every step has the server and the build files. A pytest step also has the shared fixtures, its tests, the other files of their suites, and
-every file that this code imports or names in a string. A step lists any further files in `Step.inputs`.
+every file that this code imports or names in a string. A step lists any further files in `Step.inputs`. It must list the libraries there,
+because shared helpers name all of them. The hash omits the version number.
 """
 import ast
 import collections
@@ -13,15 +14,17 @@ import json
 import os
 import pathlib
 import re
+import runpy
 import subprocess
 from collections.abc import Iterable, Iterator, Mapping
 
-from .results import RESULTS
+from .results import ESTIMATES, RESULTS
 from .steps import ROOT, Step
 
 COMMON = ["src", "!src/*.md", "meson.build", "meson_options.txt", "Makefile", "scripts/setup",
+          "dist/meson.build", "dist/nixie.*", "dist/nixie-backup*",  # `nixie init` embeds these
           "scripts/testing/runner.py", "scripts/testing/steps.py"]  # these two set the environment and judge the output
-FIXTURES = ["clients", "dist", "examples", "man", "LICENSE", "tests/lib", "tests/conftest.py", "tests/pytest.ini",
+FIXTURES = ["LICENSE", "tests/lib", "tests/conftest.py", "tests/pytest.ini",
             "tests/crash/*.c", "tests/pubsub/*.c",  # libraries that inject disk faults
             "tests/*/requirements*.txt", "tests/*/package*.json", "tests/*/pom.xml",  # suites share their downloaded packages
             "!*.md"]
@@ -29,26 +32,34 @@ IMPORT_PATH = ["tests", "tests/amqp", "tests/api", "tests/cli", "tests/conforman
 TEST_FILES = "tests/*/test_*.py"
 NOT_HELPERS = [f"!{TEST_FILES}", "!*.md", "!tests/*/manual.py", "!tests/incidents/stability.py"]  # these two only generate pages
 
+VERSION_SCRIPT = runpy.run_path(str(ROOT / "scripts/version"))
+# What scripts/version writes in each file.
+VERSION_PATTERNS = {file: f"({prefix}){VERSION_SCRIPT['VERSION']}" for file, prefix in VERSION_SCRIPT["PREFIXES"].items()} | {
+    "debian/changelog": r"^()nixie \(.*\n\n  \* Release [\d.]+\n\n -- .*\n\n"}
+
 
 def list_files(*options: str) -> list[str]:
     return subprocess.check_output(["git", "ls-files", "-z", *options], cwd=ROOT, text=True).split("\0")[:-1]
 
 
+def without_version(name: str, content: bytes) -> bytes:
+    return re.sub(VERSION_PATTERNS[name].encode(), rb"\1", content, flags=re.MULTILINE) if name in VERSION_PATTERNS else content
+
+
 def file_versions() -> dict[str, str]:
-    """The mode and Git object name of each file that is not ignored, whether or not it is committed, except for the results."""
+    """The mode and the hash of each file that is not ignored, whether or not it is committed, except for the results and the estimates."""
     versions = {entry.partition("\t")[2]: " ".join(entry.split()[:2]) for entry in list_files("--stage")}
-    for name in list_files("--modified", "--others", "--exclude-standard"):
+    for name in [*list_files("--modified", "--others", "--exclude-standard"), *VERSION_PATTERNS]:
         path = ROOT / name
         if path.is_symlink():
             mode, content = "120000", os.fsencode(os.readlink(path))
         elif path.is_file():
-            mode, content = "100755" if path.stat().st_mode & 0o100 else "100644", path.read_bytes()
+            mode, content = "100755" if path.stat().st_mode & 0o100 else "100644", without_version(name, path.read_bytes())
         else:
             versions.pop(name, None)
             continue
         versions[name] = mode + " " + hashlib.sha1(b"blob %d\0" % len(content) + content).hexdigest()
-    versions.pop(RESULTS, None)
-    return versions
+    return {name: version for name, version in versions.items() if name not in (RESULTS, ESTIMATES)}
 
 
 def path_of(node: ast.AST) -> str:
@@ -116,11 +127,16 @@ class Project:
                 found |= self.references(file)
         return found
 
+    def link_targets(self, files: set[str]) -> set[str]:
+        links = [file for file in files if self.versions[file].startswith("120000")]
+        return self.select(os.path.relpath(os.path.realpath(ROOT / link), ROOT) for link in links)
+
     def inputs(self, step: Step) -> set[str]:
         files = self.select(COMMON) | self.select(step.inputs) | self.select(step.tests)
         if tests := self.select(step.tests) & self.matching(TEST_FILES):
             helpers = self.select([*{"tests/" + test.split("/")[1] for test in tests}, *NOT_HELPERS])
-            files |= self.select(FIXTURES) | self.with_references(tests | helpers)
+            named = self.with_references(tests | helpers)
+            files |= self.select(FIXTURES) | (named | self.link_targets(named)) - self.matching("clients")
         return files
 
     def digest(self, step: Step) -> str:

@@ -7,7 +7,7 @@ import os
 import random
 import re
 import subprocess
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from .steps import ALONE, BACKGROUND, COMPILING, ONE_PROCESS, PARALLEL, ROOT, WAITING, Command, Step, build_command, pytest, single, totals
 
@@ -38,6 +38,10 @@ LIGHT_SOURCE_TESTS = ["-n", "3", "--dist", "loadfile", "-k", "not Elastic and no
                       *(f"tests/sources/{name}" for name in ("sqs", "pubsub", "servicebus"))]
 OUTBOX_TESTS = ["-n", "2", "-k", "not failover", "tests/sources/postgres"]  # the failover needs Kafka
 SOURCE_PARTS = {"kafka": 3, "pulsar": 2, "rabbitmq": 2}
+# The tests of other suites that use the libraries. They have steps of their own, so that an edit of a library does not repeat those suites.
+AMQP_WITH_PYTHON = "tests/amqp/test_error_class_advice.py"
+CLI_WITH_PYTHON = ["tests/cli/test_try.py", "tests/cli/test_try_acknowledgements.py"]
+CLUSTER_WITH_LIBRARIES = "tests/cluster/test_blocked_workers.py"
 OTHER_SYSTEMS = "tests/dist/test_other_systems.py"
 
 # These limit the server's peak memory, which AddressSanitizer multiplies.
@@ -49,18 +53,22 @@ HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
 
 # Patterns for `inputs`.
 EVERYTHING = ["*"]
+LIBRARIES = {"python": ["clients/python", "clients/nixie-queue"], "typescript": ["clients/typescript"], "go": ["clients/go"],
+             "java": ["clients/java"]}
+LIBRARY_INPUTS: dict[str, list[str]] = LIBRARIES | {"all": ["clients"], "none": []}  # by the value of pytest's --library
+SOURCE_INPUTS = {"sqs": LIBRARIES["python"], "kafka": ["examples/demo-kafka"]}
 SIM_SOURCES = ["tests/sim"]
 UNIT_SOURCES = ["tests/unit", *SIM_SOURCES]
 FUZZ_SOURCES = ["tests/fuzz", *SIM_SOURCES]
 C_SOURCES = ["*.[ch]", "*.cc", "*meson.build"]
 NO_PYTHON_TESTS = [*EVERYTHING, "!tests/*/test_*.py"]
 MESON_PROJECT = [*EVERYTHING, "!*.md", "!tests", "!clients", *C_SOURCES]
-PACKAGED = [*EVERYTHING, "!tests", *C_SOURCES, "tests/contract"]
-MAN_SCRIPTS = ["scripts/man", "scripts/man_pages", "docs/reference/commands.md", "docs/reference/settings.md"]
-LIBRARY_PACKAGES = ["clients", "docs/workers"]  # with their READMEs and guides
+PACKAGED = [*EVERYTHING, "!tests", "!clients", *C_SOURCES, "tests/contract"]
+MAN_SCRIPTS = ["man", "scripts/man", "scripts/man_pages", "docs/reference/commands.md", "docs/reference/settings.md"]
+GUIDES_AND_GIT = ["docs/workers", "clients/.gitignore"]  # the libraries' tests run the guides, and install from a Git repository
 # Released tests run with today's helpers of any suite, and with the release's manual.
 RERUN_HELPERS = ["tests", "!*.md", "!tests/*/test_*.py", "!tests/unit", "!tests/sim", "!tests/fuzz", "!tests/incidents/scenarios.py",
-                 "clients", "bench/elasticmq.xml", "debian/changelog", ".gitignore", "package.json", *MAN_SCRIPTS]
+                 "dist/alerts.yml", "bench/elasticmq.xml", "debian/changelog", ".gitignore", "package.json", *MAN_SCRIPTS]
 RERUN_SUITES = [f"tests/{suite}/*test_*.py" for suite in
                 "api cli amqp sqs crash pubsub servicebus matrix conformance openapi libraries sources".split()]
 
@@ -78,6 +86,11 @@ def test_files(**names_by_folder: str) -> list[str]:
 def other_test_files(folder: str, *taken: str) -> list[str]:
     """Those directly in the folder. With pytest's --ignore, the whole folder would be an input."""
     return [path for path in paths(f"{folder}/test_*.py") if path not in taken]
+
+
+def with_library(library: str, *arguments: str, name: str = "", parts: int = 1, inputs: Sequence[str] = ()) -> Steps:
+    """The tests whose mark `library` has this value. The step is named after it by default."""
+    return pytest(f"--library={library}", *arguments, name=name or library, parts=parts, inputs=[*inputs, *LIBRARY_INPUTS[library]])
 
 
 def without_slow() -> list[str]:
@@ -198,7 +211,8 @@ def crash() -> Steps:
 
 
 def cli() -> Steps:
-    return pytest(*FOUR_AT_A_TIME, "tests/cli", inputs=MAN_SCRIPTS)
+    yield from pytest(*FOUR_AT_A_TIME, *(f"--ignore={path}" for path in CLI_WITH_PYTHON), "tests/cli", inputs=MAN_SCRIPTS)
+    yield from pytest(*FOUR_AT_A_TIME, *CLI_WITH_PYTHON, name="python", inputs=LIBRARIES["python"])
 
 
 def quick_api() -> Steps:
@@ -219,23 +233,25 @@ def desk() -> Steps:
 
 def cluster() -> Steps:
     """CLUSTER_SECONDS makes the chaos test longer."""
-    return pytest("tests/cluster", parts=3, load=ALONE)
+    yield from pytest(f"--ignore={CLUSTER_WITH_LIBRARIES}", "tests/cluster", parts=3, load=ALONE)
+    yield from pytest(CLUSTER_WITH_LIBRARIES, name="all libraries", inputs=LIBRARY_INPUTS["all"], load=ALONE)
 
 
 def sources() -> Steps:
     """The connectors against real brokers. The outages run all their scenarios at once, against real timeouts."""
     folders = sorted(conftest.parent.name for conftest in ROOT.glob("tests/sources/*/conftest.py"))
     for folder in folders:
-        yield from pytest(f"tests/sources/{folder}", name=folder, parts=SOURCE_PARTS.get(folder, 1),
+        yield from pytest(f"tests/sources/{folder}", name=folder, parts=SOURCE_PARTS.get(folder, 1), inputs=SOURCE_INPUTS.get(folder, []),
                           load=ALONE if folder == "outages" else WAITING)
     yield from pytest(*other_test_files("tests/sources"), name="common", load=WAITING)
 
 
 def drills() -> Steps:
     """Every incident with every consumer."""
-    cells = "tests/incidents/test_drills.py"
-    yield from pytest(*FOUR_AT_A_TIME, "--split-files", cells, parts=4)
-    yield from pytest(*FOUR_AT_A_TIME, *other_test_files("tests/incidents", cells), name="others", parts=2)
+    options = [*FOUR_AT_A_TIME, "--split-files", "tests/incidents"]
+    for library in LIBRARIES:
+        yield from with_library(library, *options, parts=4 if library == "python" else 1)
+    yield from with_library("none", *options, name="others", parts=2)
 
 
 def quick_drills() -> Steps:
@@ -255,7 +271,9 @@ def quick_fleet() -> Steps:
 
 def amqp(*options: str) -> Steps:
     if is_peer_nixie():
-        yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *options, "tests/amqp", name="both ways")
+        yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *options, f"--ignore={AMQP_WITH_PYTHON}", "tests/amqp",
+                          name="both ways")
+        yield from pytest(AMQP_WITH_PYTHON, name="python", inputs=LIBRARIES["python"])
     yield from pytest(*FILES_APART, *NOT_HEAVY, "tests/conformance", name="conformance")
 
 
@@ -291,7 +309,13 @@ def clients() -> Steps:
 
 
 def libraries() -> Steps:
-    return pytest("tests/libraries", parts=4, inputs=LIBRARY_PACKAGES)
+    """tests/libraries/conftest.py assigns each test to a library."""
+    folders = {library: f"tests/libraries/{library}" for library in LIBRARIES}
+    shared = [path for path in paths("tests/libraries/**/test_*.py") if not path.startswith(tuple(f"{f}/" for f in folders.values()))]
+    for library, folder in folders.items():
+        yield from with_library(library, folder, *shared, parts=3 if library == "python" else 1, inputs=GUIDES_AND_GIT)
+    yield from with_library("all", *shared, inputs=GUIDES_AND_GIT)
+    yield from with_library("none", *shared, name="others", inputs=GUIDES_AND_GIT)
 
 
 # -- Other builds
@@ -303,7 +327,9 @@ def asan() -> Steps:
     yield Step("unit", unit_suites("build-asan"), inputs=UNIT_SOURCES)
     yield sim_step("sim", simulators("build-asan", FIRST_SEED, 1, SIM_CLUSTER_SEEDS // 20))
     yield from pytest(*FOUR_AT_A_TIME, "tests/api", name="api", parts=2, nixie=nixie)
-    yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *WITHOUT_MEMORY_PEAKS, "tests/amqp", name="amqp", nixie=nixie)
+    yield from pytest(*FOUR_AT_A_TIME, "--dist", "loadfile", *NOT_HEAVY, *WITHOUT_MEMORY_PEAKS, f"--ignore={AMQP_WITH_PYTHON}",
+                      "tests/amqp", name="amqp", nixie=nixie)
+    yield from pytest(AMQP_WITH_PYTHON, name="amqp python", nixie=nixie, inputs=LIBRARIES["python"])
     yield from pytest(*FOUR_AT_A_TIME, *NOT_HEAVY, "tests/sqs", "tests/pubsub", "tests/servicebus", "tests/matrix",
                       name="protocols", nixie=nixie)
     yield from pytest(*test_files(cli=QUICK_TESTS["cli"]), name="cli", nixie=nixie)
@@ -335,7 +361,7 @@ def package() -> Steps:
 
 def dist() -> Steps:
     """The files of `make dist`."""
-    return pytest(*other_test_files("tests/dist", OTHER_SYSTEMS), parts=2, inputs=PACKAGED, load=PARALLEL)
+    return pytest(*other_test_files("tests/dist", OTHER_SYSTEMS), parts=2, inputs=[*PACKAGED, *LIBRARY_INPUTS["all"]], load=PARALLEL)
 
 
 def other_systems() -> Steps:
@@ -343,13 +369,17 @@ def other_systems() -> Steps:
 
 
 def release_steps(marker: str, parts: int) -> Steps:
-    """Divided by subject, because the reruns of released tests read most of tests/."""
+    """Divided by subject, because the reruns of released tests read most of tests/, and then by today's library that they use."""
     options = [*FILES_APART, "--split-files", "-m", marker]
-    programs, libraries, drill = test_files(release="programs libraries crash_drill")
-    yield from pytest(*options, *other_test_files("tests/release", programs, libraries, drill), name="data", parts=2)
-    yield from pytest(*options, programs, name="programs", parts=parts, inputs=[*RERUN_HELPERS, *RERUN_SUITES])
-    yield from pytest(*options, libraries, name="libraries", parts=2 * parts, inputs=[*RERUN_HELPERS, "tests/libraries"])
+    programs, libraries, upgrades, drill = test_files(release="programs libraries library_upgrades crash_drill")
+    reruns = [*RERUN_HELPERS, *RERUN_SUITES]
+    data = other_test_files("tests/release", programs, libraries, upgrades, drill)
+    yield from with_library("none", *options, *data, name="data", parts=2)
+    yield from with_library("none", *options, programs, name="programs", parts=parts, inputs=[*reruns, "dist"])
+    yield from pytest(*options, libraries, name="own libraries", parts=3, inputs=[*RERUN_HELPERS, "tests/libraries"])
     yield from pytest(*options, drill, name="drill", inputs=[*RERUN_HELPERS, "tests/incidents/*.py"])
+    for library in [*LIBRARIES, "all"]:
+        yield from with_library(library, *options, "tests/release", inputs=[*reruns, *GUIDES_AND_GIT, "examples/workers"])
 
 
 def release() -> Steps:
@@ -379,7 +409,7 @@ def site() -> Steps:
 
 
 def demo() -> Steps:
-    return pytest("tests/demo")
+    return pytest("tests/demo", inputs=["examples", *LIBRARIES["python"]])
 
 
 def tooling() -> Steps:
@@ -388,8 +418,8 @@ def tooling() -> Steps:
 
 def lint() -> Steps:
     yield single("sources", totals("scripts/lint", "sources"), EVERYTHING)  # it installs packages under a lock that tests wait for
-    for group in ("compilers", "analyzers 1/2", "analyzers 2/2"):
-        yield single(group, totals("scripts/lint", *group.split()), MESON_PROJECT, BACKGROUND)
+    yield single("compilers", totals("scripts/lint", "compilers"), MESON_PROJECT, BACKGROUND)
+    yield single("analyzers", totals("scripts/lint", "--quick", "analyzers"), MESON_PROJECT, BACKGROUND)
 
 
 def quick_lint() -> Steps:

@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Sequence
 
-from . import layers, overlap
+from . import costs, layers, overlap
 from .inputs import Project, file_versions
 from .results import RESULTS, Record, Results
 from .runner import SANITIZERS, Runner, file_name
@@ -104,11 +104,11 @@ class Check:
         result = self.runner.run(step, logs, self.project.undeclared(step))
         if self.is_outdated(step):
             return False
-        if result.failed:
+        if result.failed or result.second_runs:
             (logs / "failed").touch()
         with self.mutex:
             results = Results.load()
-            record = results.of(step.name).after_attempt(inputs, result.failed > 0, time.monotonic() - start, result.cpu_seconds)
+            record = results.of(step.name).after_attempt(inputs, result, time.monotonic() - start)
             results.records = {name: old for name, old in results.records.items() if name in self.names} | {step.name: record}
             results.save()
         return not result.failed
@@ -172,6 +172,7 @@ def main() -> int:
     parser.add_argument("--minutes", type=float, default=math.inf, help="stop after this time; unfinished steps stay pending")
     parser.add_argument("--status", action="store_true", help="only print the table")
     parser.add_argument("--inputs", action="store_true", help="only print each step's files")
+    parser.add_argument("--cost", metavar="FILE", help="only print the steps that an edit of the file repeats, and their minutes")
     parser.add_argument("--analyze", action="store_true", help="only lint the files that differ from analyzed_commit, and advance it")
     parser.add_argument("layer", nargs="*", help="a layer, or the name of one step (default: all)")
     arguments = parser.parse_args()
@@ -186,6 +187,12 @@ def main() -> int:
     if arguments.inputs:
         project = Project(file_versions())
         print(*(f"{step.name}\t{file}" for step in steps for file in sorted(project.inputs(step))), sep="\n")
+        return 0
+    if arguments.cost:
+        project = Project(file_versions())
+        if arguments.cost not in project.versions:
+            parser.error(f"no such file in the project: {arguments.cost}")
+        print(costs.table([step for step in steps if arguments.cost in project.inputs(step)]))
         return 0
     if not arguments.status and os.geteuid() != 0:
         parser.error("the check needs root")

@@ -2,9 +2,10 @@
 import dataclasses
 import os
 
-from .steps import ROOT
+from .steps import ROOT, Result
 
 RESULTS = "tests/release-check.tsv"
+ESTIMATES = "tests/release-check-estimates.tsv"  # only for costs.py
 COMMENT = "# Written only by scripts/release_check. See scripts/README.md."
 COLUMNS = "step\tinputs\tresult\tfailures\tseconds\tcpu_seconds"
 
@@ -13,7 +14,7 @@ COLUMNS = "step\tinputs\tresult\tfailures\tseconds\tcpu_seconds"
 class Record:
     inputs: str = ""  # their hash
     result: str = "pending"  # otherwise "passed" or "failed"
-    failures: int = 0  # the failed attempts on these inputs
+    failures: int = 0  # the failed attempts on these inputs, and the second runs inside them
     seconds: int = 0
     cpu_seconds: int = 0
 
@@ -22,9 +23,9 @@ class Record:
             return "pending"
         return "flaky" if self.result == "passed" and self.failures else self.result
 
-    def after_attempt(self, inputs: str, has_failed: bool, seconds: float, cpu_seconds: float) -> "Record":
-        earlier_failures = self.failures if inputs == self.inputs else 0
-        return Record(inputs, "failed" if has_failed else "passed", earlier_failures + has_failed, round(seconds), round(cpu_seconds))
+    def after_attempt(self, inputs: str, result: Result, seconds: float) -> "Record":
+        failures = (self.failures if inputs == self.inputs else 0) + (1 if result.failed else result.second_runs)
+        return Record(inputs, "failed" if result.failed else "passed", failures, round(seconds), round(result.cpu_seconds))
 
 
 @dataclasses.dataclass

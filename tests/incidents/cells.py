@@ -20,6 +20,9 @@ CONSUMERS = {
     "rabbitmq": ("attached.celery_rabbitmq", ATTACHED_ROWS),
     "elasticmq": ("attached.sqs_consumer", ATTACHED_ROWS),
 }
+# The library of clients/ that each consumer uses, as a worker or as a hook.
+LIBRARIES = dict.fromkeys(CONSUMERS, "python") | {"typescript": "typescript", "elasticmq": "typescript", "go": "go", "java": "java",
+                                                  "kafka": "none"}
 # Row by row, so that the longest cell, kafka-01, starts early, and few brokers run at once.
 CELLS = {f"{consumer}-{row:02}": (consumer, row) for row in ALL_ROWS for consumer, (_, rows) in CONSUMERS.items() if row in rows}
 QUICK = {"celery-01", "celery-02", "python-03", "python-04", "typescript-08", "boto3-09", "servicebus-10", "python-12"}

@@ -1,6 +1,8 @@
 """A redrive to an attached SQS queue that is never empty."""
 import contextlib
 
+import pytest
+
 from incidents.attached.sqs_consumer import Consumer
 from incidents.drill import Drill
 from incidents.ledger import healthy
@@ -12,6 +14,7 @@ class DefaultObservation(Consumer):
     observe_options = ()
 
 
+@pytest.mark.library("typescript")
 def test_a_message_in_flight_does_not_stall_the_redrive(tmp_path):
     Consumer.install()
     with contextlib.ExitStack() as stack:

@@ -44,6 +44,7 @@ def lose_the_machine(drill, follower):
 
 
 @pytest.mark.quick
+@pytest.mark.library("python")
 def test_the_machine_is_lost(tmp_path):
     with contextlib.ExitStack() as stack:
         drill = Drill(Application, tmp_path, stack)

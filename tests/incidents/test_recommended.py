@@ -68,6 +68,7 @@ def outage_without_advice(drill):
 
 
 @pytest.mark.filterwarnings("ignore:SelectableGroups")  # from Debian's Celery
+@pytest.mark.library("python")
 @pytest.mark.parametrize("consumer", ["python", "celery", "boto3"])
 @pytest.mark.parametrize("row", PAGES, ids="{:02}".format)
 def test_drill(row, consumer, tmp_path):

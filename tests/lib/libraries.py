@@ -18,6 +18,9 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData
 
 
 def newest(*paths):
+    """Opens each file, so that an earlier build cannot hide from the release check that a step depends on it."""
+    for path in paths:
+        path.open("rb").close()
     return max(paths, key=lambda path: path.stat().st_mtime)
 
 

@@ -11,7 +11,24 @@ import pytest
 
 from lib import runbook
 from lib.client import Client
+from lib.files import copy_input
 from lib.server import ROOT
+
+LANGUAGES = ["python", "typescript", "go", "java"]
+
+
+def library_of(item):
+    """A test names its library by its folder, by the parameter `language` or `build`, or as in `test_python`. Others may use all."""
+    parameters = item.callspec.params if hasattr(item, "callspec") else {}
+    language = "python" if parameters.get("language") == "django" else parameters.get("language")
+    names = [item.path.parent.name, language, getattr(parameters.get("build"), "__name__", None), item.originalname.removeprefix("test_")]
+    return next((name for name in names if name in LANGUAGES), "all")
+
+
+def pytest_itemcollected(item):
+    """Marks the tests here instead of in their sources, so that the released tests get the mark too."""
+    if item.path.parent.name != "opentelemetry":  # those workers use no library
+        item.add_marker(pytest.mark.library(library_of(item)))
 
 
 class ProxyHandler(http.server.BaseHTTPRequestHandler):
@@ -88,8 +105,10 @@ def hanging():
 
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory):
+    """In the release check, it has only the libraries that are inputs of the step."""
     folder = tmp_path_factory.mktemp("clone")
-    shutil.copytree(ROOT / "clients", folder / "clients", ignore=shutil.ignore_patterns("node_modules", "build", "target", "*.egg-info"))
+    shutil.copytree(ROOT / "clients", folder / "clients", ignore=shutil.ignore_patterns("node_modules", "build", "target", "*.egg-info"),
+                    copy_function=copy_input)
     for name in ".gitignore", "package.json", "meson.build":
         shutil.copy(ROOT / name, folder)
     runbook.run_commands("git init -b main && git add . && git -c user.name=Test -c user.email=test@example.com commit -m Test", cwd=folder)

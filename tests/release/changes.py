@@ -5,6 +5,7 @@ the code do not matter, so a test or a helper can move without a change.
 """
 import itertools
 import pathlib
+import re
 
 from .modules import UNNAMED, Definition, Module, Target, Tree
 
@@ -58,14 +59,29 @@ def is_equal(test: str, old_file: Module, new_file: Module) -> bool:
     return True
 
 
+def pages_of(test: str, file: Module) -> set[str]:
+    """The pages of the manual that the test's code, globals and fixtures name."""
+    pending, seen, pages = [*implicit(file), file.resolve(test)], set(), set()
+    while pending:
+        if isinstance(target := pending.pop(), Definition) and target not in seen:
+            seen.add(target)
+            pages.update(re.findall(r"'([\w/-]+\.md)['#]", target.code.text))
+            pending += [used for used, _ in used_globals(target, target)]
+            pending += [fixture for name in target.code.parameters | target.code.strings for fixture in fixtures(file, name)]
+    return pages
+
+
 def has_equal(test: str, old_file: Module, today: Tree) -> bool:
     if (same_file := today.module(old_file.path)) and test in same_file.names:
         return is_equal(test, old_file, same_file)
     return any(test in module.source and is_equal(test, old_file, module) for module in today.test_modules)
 
 
+def names_of_tests(module: Module) -> list[str]:
+    return [name for name in module.names if name.startswith(("test", "Test")) and isinstance(module.resolve(name), Definition)]
+
+
 def changed_tests(path: pathlib.Path, released: Tree, *later: Tree) -> list[str]:
     """The names of a released file's tests, and classes of tests, that have no equal in any of the later trees."""
     module = released.module(path)
-    tests = [name for name in module.names if name.startswith(("test", "Test")) and isinstance(module.resolve(name), Definition)]
-    return [test for test in tests if not any(has_equal(test, module, tree) for tree in later)]
+    return [test for test in names_of_tests(module) if not any(has_equal(test, module, tree) for tree in later)]

@@ -5,18 +5,22 @@ import re
 import shutil
 import subprocess
 import sys
+import warnings
 
 import pytest
 
+from lib.files import copy_input
 from lib.server import NIXIE, ROOT
 
 from . import exemptions
 from .changes import changed_tests
-from .conftest import VERSIONS, build, releases_since
+from .conftest import VERSIONS, releases_since, sources
 from .modules import Tree
 
 HERE = ROOT / "tests/release"
 PATCHES = exemptions.parse((HERE / "exemptions.txt").read_text())
+UNCHANGED = "no test has changed since"  # scripts/testing/steps.py allows this reason for a skip
+SECOND_RUN = "passed only in a second run"  # and it counts this warning as flaky
 REWORDED = [line.split("\t") for line in (HERE / "reworded.tsv").read_text().splitlines() if not line.startswith("#")]
 
 
@@ -46,14 +50,8 @@ def downloaded_packages() -> set[pathlib.Path]:
     return {packages for name in lists.splitlines() for packages in (ROOT / name).parent.glob("build*")}
 
 
-def java_version(clients):
-    return re.search("<version>(.*?)</version>", (clients / "java/pom.xml").read_text())[1]
-
-
-def copy_input(source, target):
-    """The release check covers the files that are no inputs of a step."""
-    if os.path.isfile(source):
-        shutil.copy2(source, target)
+def version_of(root):
+    return re.search(r"^  version: '(.*?)'", (root / "meson.build").read_text(), re.MULTILINE)[1]
 
 
 def make_tree(release, folder, clients=ROOT / "clients"):
@@ -66,7 +64,7 @@ def make_tree(release, folder, clients=ROOT / "clients"):
     shutil.copytree(release / "docs", folder / "docs")
     if (release / "clients/java").exists():  # a project names the version of the library that it installs
         guide = folder / "docs/workers/java.md"
-        guide.write_text(guide.read_text().replace(java_version(release / "clients"), java_version(clients)))
+        guide.write_text(guide.read_text().replace(version_of(release), version_of(clients.parent)))
     unused = shutil.ignore_patterns("fuzz", "sim", "unit", "node_modules", "__pycache__", "build", "build-*")
     for root in (release, ROOT):  # released tests may need files that have since been removed
         shutil.copytree(root / "tests", folder / "tests", ignore=unused, copy_function=copy_input, dirs_exist_ok=True)
@@ -77,30 +75,42 @@ def make_tree(release, folder, clients=ROOT / "clients"):
 
 def next_release(release):
     """Returns its tree, or None for the newest release."""
-    return next((build(commit) for commit in releases_since(release.name)[1:]), None)
+    return next((sources(commit) for commit in releases_since(release.name)[1:]), None)
+
+
+def modules_of(root):
+    """A moved page is no change. The source that runs keeps the old address, because it reads the released manual."""
+    return Tree(root / "tests", lambda source: reworded(source, ["manual"])) if root != ROOT else Tree(ROOT / "tests")
 
 
 def select_changed(files, tree, *later):
     """Returns the tests of the files that have no equal in any of the later trees, which run the others. Skips if there are none."""
-    # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
-    trees = [Tree(root / "tests", lambda source: reworded(source, ["manual"])) if root != ROOT else Tree(ROOT / "tests")
-             for root in (tree, *later)]
+    trees = [modules_of(root) for root in (tree, *later)]
     tests = [f"{file}::{test}" for file in sorted(files) for test in changed_tests(file.relative_to("tests"), *trees)]
     if not tests:
-        pytest.skip("no test has changed since")
+        pytest.skip(UNCHANGED)
     return tests
 
 
-def assert_pass(tree, tests, workers, nixie=NIXIE):
-    """Released tests cannot be made to wait longer on a busy machine, so those that fail get a second run in a single process."""
+def assert_pass(tree, tests, workers, nixie=NIXIE, library=None):
+    """Released tests cannot be made to wait longer on a busy machine, so those that fail get a second run in a single process.
+
+    With `library`, only the tests with that mark run.
+    """
+    options = [f"--library={library}"] if library else []
+
     def run(*arguments):
-        return subprocess.run([sys.executable, "-m", "pytest", "-q", "--tb=short", *arguments], cwd=tree, text=True,
+        return subprocess.run([sys.executable, "-m", "pytest", "-q", "--tb=short", *options, *arguments], cwd=tree, text=True,
                               env={**os.environ, "NIXIE": str(nixie), "PYTHONDONTWRITEBYTECODE": "1"},
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
-    done = run("-n", str(workers), *tests)
+    first = done = run("-n", str(workers), *tests)
     print(done.stdout)
+    if library and done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED:
+        pytest.skip(UNCHANGED)
     failed = set(re.findall(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", done.stdout, re.MULTILINE))
     if done.returncode == pytest.ExitCode.TESTS_FAILED and failed and all("::" in test for test in failed):
         done = run(*sorted(failed))
     assert done.returncode == 0 and re.search(r"^\d+ passed", done.stdout, re.MULTILINE), done.stdout[-20000:]
+    if done is not first:
+        warnings.warn(f"{SECOND_RUN}: {' '.join(sorted(failed))}\n{first.stdout[-20000:]}", stacklevel=1)

@@ -35,6 +35,7 @@ def test_a_release_verifies_and_serves_a_log_with_claim_ids(release, tmp_path, i
         assert [client.queue("orders").succeed(message)["deliveries"] for message in held] == [2, 1, 1]
 
 
+@pytest.mark.library("all")
 def test_the_current_workers_work_with_a_released_server(release, tmp_path):
     """Each loses one reply. Before 0.8, its message then waits for its lease."""
     waiting = 0 if release.name in releases_since("fc12afc5") else 1

@@ -1,54 +1,29 @@
-"""A release's library tests, with its programs and the samples of its guides, pass with today's server.
-
-They run twice: with the released library, as after a server upgrade, and with today's, as after a library upgrade. Between a
-library's oldest and newest release, the second run has only the tests that the next release changed.
-"""
+"""A release's library, with its tests, programs and the samples of its guides, works with today's server, as after a server upgrade."""
 import contextlib
-import shutil
+import pathlib
 import sys
 
 import pytest
 
 from lib.blocked_workers import WORK, Fleet
 from lib.client import Client
-from lib.server import ROOT
 
-from .conftest import FIRST_LIBRARIES, releases_since
-from .released_tests import assert_pass, make_tree, next_release, patches_of, released_source, select_changed
-
-FIRST_RELEASES = FIRST_LIBRARIES | {"contract": "21e1b961"}
-SUITES = [(release, name) for name, first in FIRST_RELEASES.items() for release in releases_since(first)]
+from .changes import names_of_tests
+from .conftest import FIRST_LIBRARIES, build, releases_since, sources
+from .library_suites import CASES, SERVER, is_distinct, release, select_for_their_library, suites_of, with_released_suites  # noqa: F401
+from .released_tests import UNCHANGED, assert_pass, modules_of
 
 
-def with_released_suite(release, suite, folder, clients=ROOT / "clients", current_programs=("client", "server")):
-    tree = make_tree(release, folder, clients)
-    shutil.rmtree(tree / suite)
-    shutil.copytree(release / suite, tree / suite)
-    files = {f"{suite}/{path.name}" for path in (tree / suite).glob("*.py")}
-    for file in files | {patch.file for patch in patches_of(release) if patch.file.startswith(f"{suite}/")}:
-        (tree / file).write_text(released_source(release, file, current_programs))
-    return tree
-
-
-@pytest.mark.parametrize("release, folder", SUITES, indirect=["release"])
-def test_released_programs_work_with_their_library(release, folder, tmp_path):
-    suite = f"tests/libraries/{folder}"
-    assert_pass(with_released_suite(release, suite, tmp_path, release / "clients", ["server"]), [suite], workers=2)
-
-
-@pytest.mark.parametrize("release, folder", SUITES, indirect=["release"])
-def test_released_programs_work_with_the_current_library(release, folder, tmp_path):
-    suite = f"tests/libraries/{folder}"
-    tree, tests = with_released_suite(release, suite, tmp_path / "tree"), [suite]
-    if release.name != FIRST_RELEASES[folder] and (successor := next_release(release)):
-        files = [path.relative_to(tree) for path in tree.glob(f"{suite}/test_*.py")]
-        tests = select_changed(files, tree, with_released_suite(successor, suite, tmp_path / "next"))
-    assert_pass(tree, tests, workers=2)
+@pytest.mark.parametrize("release, library", CASES, indirect=["release"])
+def test_released_programs_work_with_their_library(release, library, suites_of, tmp_path):  # noqa: F811
+    tests = select_for_their_library(release, library, suites_of) or pytest.skip(UNCHANGED)
+    assert_pass(with_released_suites(release, tmp_path, SERVER, release / "clients"), tests, workers=2, library=library)
 
 
 @pytest.mark.parametrize("release", releases_since("21e1b961"), indirect=True)
-def test_a_released_worker_that_blocks_its_process_keeps_its_lease(release, start, tmp_path):
+def test_a_released_worker_that_blocks_its_process_keeps_its_lease(release, start, tmp_path):  # noqa: F811
     """It sends a process id, but has no presence connection."""
+    build(release.name)
     server = start(test_clock=False)
     program = ("import ctypes, nixie\n"
                "nixie.Worker('python', lambda _: (print('{\"event\": \"start\"}', flush=True), ctypes.PyDLL(None).sleep(60))).run()")
@@ -58,3 +33,20 @@ def test_a_released_worker_that_blocks_its_process_keeps_its_lease(release, star
             fleet.add(name, command, NIXIE_SERVER=f"127.0.0.1:{server.port}", PYTHONPATH=release / "clients/python")
         fleet.block()
         fleet.assert_each_job_ran_once()
+
+
+@pytest.mark.parametrize("library", FIRST_LIBRARIES)
+def test_no_released_test_or_library_is_left_out(library, suites_of):  # noqa: F811
+    def names_in(root, tests):
+        """Expands the whole files among the tests."""
+        modules = modules_of(root)
+        return {name for file, _, test in (test.partition("::") for test in tests)
+                for name in ([test] if test else names_of_tests(modules.module(pathlib.Path(file).relative_to("tests"))))}
+
+    running = set()
+    for root in map(sources, reversed(releases_since(FIRST_LIBRARIES[library]))):
+        selected = select_for_their_library(root, library, suites_of)
+        running |= names_in(root, selected)
+        files = [str(path.relative_to(root)) for suite in (library, "contract") for path in root.glob(f"tests/libraries/{suite}/test_*.py")]
+        assert files and names_in(root, files) <= running
+        assert len(set(selected)) == len(selected) and (selected or not is_distinct(root, library))

@@ -4,12 +4,14 @@ Each released test that differs from today's runs in its released form, with the
 exemptions.txt. Tests that do not differ run anyway, wherever they are today. A form that several releases share runs with the newest.
 """
 import ast
+import itertools
 
 import pytest
 
 from lib.server import NIXIE, ROOT
 
 from .conftest import releases_since
+from .library_suites import FOLDERS
 from .modules import definitions
 from .released_tests import assert_pass, make_tree, next_release, patches_of, released_source, select_changed
 
@@ -28,6 +30,10 @@ NOT_RERUN = {
     "tooling": "it tests the scripts of today's tree",
 }
 CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # an operator's commands in an incident, and the worker
+# These use today's libraries. test_library_upgrades.py runs the FOLDERS of tests/libraries.
+WITH_LIBRARIES = {"python": ["tests/cli/test_try*.py", "tests/amqp/test_error_class_advice.py"],
+                  "all": ["tests/libraries/test_*.py", "tests/libraries/shop/test_*.py"]}
+SOURCE_MARKS = {"sources/sqs": [pytest.mark.library("python")]}
 COLLECTOR = "tests/lib/collector.py"
 
 
@@ -51,6 +57,10 @@ def with_released_broker_tests(release, folder):
     collector = (folder / COLLECTOR).read_text()
     (folder / COLLECTOR).write_text(collector.replace(broker_tests(collector), broker_tests(released_source(release, COLLECTOR))))
     return folder
+
+
+def files_of(release, patterns):
+    return {path for pattern in patterns for path in release.glob(pattern)}
 
 
 def find_reruns(release, folder, make, paths):
@@ -77,13 +87,20 @@ def test_every_exemption_applies(release):
 
 
 def test_released_tests_pass(release, tmp_path):
-    # Today's TypeScript fixtures cannot read a released manual. test_libraries.py runs that whole suite with its own.
-    paths = [path for suite in SUITES for path in release.glob(f"tests/{suite}/**/test_*.py") if path.parent.name != "typescript"]
+    others = [*(f"{folder}/test_*.py" for folder in FOLDERS), *itertools.chain(*WITH_LIBRARIES.values())]
+    paths = files_of(release, [f"tests/{suite}/**/test_*.py" for suite in SUITES]) - files_of(release, others)
     tree, tests = find_reruns(release, tmp_path, with_released_tests, paths)
     assert_pass(tree, tests, workers=4)
 
 
-@pytest.mark.parametrize("suite", SOURCE_SUITES)
+@pytest.mark.parametrize("library", [pytest.param(library, marks=pytest.mark.library(library)) for library in WITH_LIBRARIES])
+@pytest.mark.parametrize("release", releases_since("2b1f3a20"), indirect=True)
+def test_released_tests_that_use_a_library_pass(release, tmp_path, library):
+    tree, tests = find_reruns(release, tmp_path, with_released_tests, files_of(release, WITH_LIBRARIES[library]))
+    assert_pass(tree, tests, workers=2)
+
+
+@pytest.mark.parametrize("suite", [pytest.param(suite, marks=SOURCE_MARKS.get(suite, [])) for suite in SOURCE_SUITES])
 @pytest.mark.parametrize("release", releases_since("d9e4408e"), indirect=True)
 def test_released_source_tests_pass(release, tmp_path, suite):
     tree, tests = find_reruns(release, tmp_path, with_released_broker_tests, release.glob(f"tests/{suite}/test_*.py"))

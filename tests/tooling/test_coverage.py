@@ -16,6 +16,8 @@ STEPS = [step for layer in layers.ALL for step in layers.steps_of(layer)]
 WHOLE_TREE = ["docs", "lint sources", "tooling"]
 PACKAGING = ["package *", "dist *", "other_systems"]
 
+UPGRADES = [f"*release* {library}" for library in [*layers.LIBRARIES, "all"]]
+
 
 def commands_of(selected):
     return [command for layer in selected for step in layer() for command in step.commands.values()]
@@ -53,7 +55,7 @@ def test_each_python_test_is_in_one_step_that_can_import_it(project):
     ("src/health/README.md", ["site", *PACKAGING]),
     ("tests/incidents/scenarios.py", ["drills *", "release drill", "old_releases drill", "site"]),
     ("tests/fleet/test_sample.py", ["fleet *"]),
-    ("tests/sources/outages/test_outages.py", ["sources outages", "*release* programs *"]),
+    ("tests/sources/outages/test_outages.py", ["sources outages", "*release* programs *", *UPGRADES]),
     ("docs/operations/security.md", ["api", "asan api *", "desk *", "site", *PACKAGING]),
     ("scripts/testing/layers.py", ["site", "lint *", *PACKAGING]),
 ])

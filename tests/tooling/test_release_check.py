@@ -6,10 +6,12 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 
 import pytest
 import yaml
-from testing.results import RESULTS
+from testing.inputs import VERSION_PATTERNS
+from testing.results import ESTIMATES, RESULTS
 
 from lib.observe import eventually
 from lib.server import ROOT
@@ -35,6 +37,15 @@ echo 'PAGE = "two.md"' >tests/b/test_b.py
 head -n 3 '{ROOT / RESULTS}' >{RESULTS}
 cp '{ROOT}/.gitignore' .
 git init -q
+"""
+# A test of the layer `release`, whose released test fails at first.
+SECOND_RUN = """
+from release.released_tests import assert_pass
+
+def test_release(tmp_path):
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/test_old.py").write_text("import os\\ndef test_old(): os.path.exists('ran') or [os.mkdir('ran'), 1 / 0]")
+    assert_pass(tmp_path, ["tests/test_old.py"], workers=0)
 """
 HANG = "echo $$ >../pid.tmp; mv ../pid.tmp ../pid; exec sleep 120"
 SERVER = f"setsid sh -c 'trap \"\" INT TERM; {HANG}' & wait"
@@ -132,6 +143,47 @@ def test_a_failure_is_red_and_a_later_pass_is_flaky(project):
     assert project.check() == (0, "b")
     assert project.states() == ["passed", "flaky", "passed"]
     assert pathlib.Path(re.search(r"/\S+", project.output)[0], "b.log").read_text() == "planted\n"
+
+
+def test_a_second_run_inside_a_step_is_flaky(project):
+    (project.folder / "test_release.py").write_text(SECOND_RUN)
+    (project.root / "scripts/testing/layers.py").write_text(
+        LAYERS + "from .steps import Command, count_pytest\ndef totals(*arguments): return Command(arguments, count_pytest)")
+    project.plant(b=f"PYTHONPATH='{ROOT}/tests' {sys.executable} -m pytest -q -n 1 -p no:cacheprovider ../test_release.py")
+    assert project.check("b") == (0, "b")
+    assert project.states() == ["pending", "flaky", "pending"]
+    log = pathlib.Path(re.search(r"/\S+", project.output)[0], "b.log").read_text()
+    assert "second run: tests/test_old.py::test_old" in log and "ZeroDivisionError" in log
+
+
+def test_an_estimate_is_no_result_and_no_input(project):
+    def cost():
+        assert project.check("--cost", "src/main.c") == (0, "")
+        return [line.split()[1:] for line in project.output.splitlines()[:-1]]
+
+    (project.root / ESTIMATES).write_text("a\t600\nb\t90\n")
+    assert cost() == [["10.0", "estimated"], ["1.5", "estimated"], ["0.0", "unknown"]]
+    assert project.states() == ["pending"] * 3
+    assert project.check("a") == (0, "a")
+    assert [kind for _, kind in cost()] == ["recorded", "estimated", "unknown"]
+    assert project.check("--cost", ESTIMATES) == (2, "")
+
+
+def test_the_version_number_is_no_input(project):
+    for file in [*VERSION_PATTERNS, "debian/control"]:
+        (project.root / file).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / file, project.root / file)
+    (project.root / "scripts/testing/layers.py").write_text(LAYERS.replace('["docs/one.md"]', '["*"]'))
+    project.commit()
+    assert project.check() == (0, "abc")
+    project.shell("scripts/version 12.34.5")
+    assert set(project.shell("git diff --name-only").split()) == {*VERSION_PATTERNS, RESULTS}
+    assert project.check() == (0, "")
+    project.commit()
+    assert project.check() == (0, "")
+    for change, rerun in [("echo >>meson.build", "abc"), ("sed -i 's/Release 12.34.5./& More./' debian/changelog", "a")]:
+        project.shell(change)
+        assert project.check() == (0, rerun), change
 
 
 def test_each_step_has_one_line(project):
