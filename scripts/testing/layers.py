@@ -63,7 +63,7 @@ FUZZ_SOURCES = ["tests/fuzz", *SIM_SOURCES]
 C_SOURCES = ["*.[ch]", "*.cc", "*meson.build"]
 NO_PYTHON_TESTS = [*EVERYTHING, "!tests/*/test_*.py"]
 MESON_PROJECT = [*EVERYTHING, "!*.md", "!tests", "!clients", *C_SOURCES]
-PACKAGED = [*EVERYTHING, "!tests", "!clients", *C_SOURCES, "tests/contract"]
+PACKAGED = [*EVERYTHING, "!tests", "!clients", *C_SOURCES, "tests/contract", "clients/.gitignore"]
 MAN_SCRIPTS = ["man", "scripts/man", "scripts/man_pages", "docs/reference/commands.md", "docs/reference/settings.md"]
 GUIDES_AND_GIT = ["docs/workers", "clients/.gitignore"]  # the libraries' tests run the guides, and install from a Git repository
 # Released tests run with today's helpers of any suite, and with the release's manual.
