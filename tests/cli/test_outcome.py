@@ -22,6 +22,19 @@ def test_waiting_for_a_result(cli):
     assert cli.ok("outcome", cli.queue, "report/17")[0]["outcome"] == "succeeded"
 
 
+def test_a_wait_outlasts_a_restart(own_server):
+    cli = own_server.cli
+    cli.queue = "reports"
+    mid = claim(cli)
+    own_server.stop()
+    assert cli.run("outcome", cli.queue, "report/17", "--wait", "1").returncode == 7
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(cli.run, "outcome", cli.queue, "report/17", "--wait", "5m", "--result")
+        own_server.start()
+        cli.ok("succeed", cli.queue, mid, "--result", "done")
+        assert (waiter.result().returncode, waiter.result().stdout) == (0, "done")
+
+
 def test_a_dead_message_is_shown_and_is_no_success(cli):
     cli.ok("fail", cli.queue, claim(cli), "--permanent", "--error", "boom")
     done = cli.run("outcome", cli.queue, "report/17", "--wait", "5m")

@@ -53,7 +53,9 @@ static bool show(struct call *c, const struct uid_match *match) {
     if (!engine_prefetch(call_engine(c), &match->id, 1, PREFETCH_VIEW))
         return false;
     struct message_view m;
-    const enum err e = call_message(c, (struct span){0}, match->id, VIEW_RESULT, &m);
+    /* The result of a dead-letter queue's consumer is not the job's. */
+    const unsigned flags = match->outcome == STATE_SUCCEEDED ? VIEW_RESULT : 0;
+    const enum err e = call_message(c, (struct span){0}, match->id, flags, &m);
     if (e != OK) {
         reply_error(&c->reply, e);
         return true;

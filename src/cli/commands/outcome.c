@@ -6,6 +6,9 @@
 #include "cli/shared/uid.h"
 
 #include <sys/param.h>
+#include <time.h>
+
+enum { RETRY_MS = 500 };
 
 static const struct column columns[] = {
     {.title = "ID", .member = "id", .is_right = true},
@@ -22,7 +25,11 @@ static struct span outcome_of(const struct json *message) {
     return reply_text(message, "outcome");
 }
 
-/* Leaves the message in r->reply. One request waits a minute at most, so a longer wait takes several. */
+static bool is_unavailable(const struct remote *r) {
+    return r->status == 0 || (r->status >= 502 && r->status <= 504);
+}
+
+/* Leaves the message in r->reply. One request waits a minute at most, so a longer wait takes several, as does a restart of the server. */
 static int fetch(struct remote *r, const char *queue, const char *uid) {
     const int64_t deadline_ms = clock_monotonic_us() / 1000 + wait_s * 1000;
     for (int64_t left_ms = wait_s * 1000;;) {
@@ -30,10 +37,13 @@ static int fetch(struct remote *r, const char *queue, const char *uid) {
         uid_begin_request(r, queue, uid);
         remote_query_number(r, "wait", request_s);
         remote_run(r, "GET", request_s);
-        const int code = remote_check(r, queue);
         left_ms = deadline_ms - clock_monotonic_us() / 1000;
-        if (code >= 0 || outcome_of(r->reply).n > 0 || left_ms <= 0)
-            return code;
+        const bool is_unfinished =
+            remote_is_success(r) && r->reply != NULL && outcome_of(r->reply).n == 0;
+        if (left_ms <= 0 || !(is_unfinished || is_unavailable(r)))
+            return remote_check(r, queue);
+        if (is_unavailable(r))
+            (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
     }
 }
 

@@ -355,6 +355,8 @@ static void write_copy(struct batch *b, const struct copy *c) {
         append_letter(b, c, predecessor, &r);
         return;
     }
+    if (b->engine->st.uids.by_id.count > 0)
+        r.uid.home = route_uid_home(b->engine, c->queue, &r);
     if (predecessor)
         message_derive(b->engine, predecessor, &r);
     /* Several copies for one queue can overflow it. The job then follows the others. */

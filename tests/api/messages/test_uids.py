@@ -120,8 +120,52 @@ def test_a_letter_that_a_dlq_consumer_acknowledges_is_no_success(queue):
     queue.enqueue(uid="a")
     queue.fail(queue.claim(), permanent=True)
     assert "is dead" in queue.cancel_uid("a", expect=409)["detail"]
-    dlq.succeed(dlq.claim())
-    assert queue.by_uid("a")["outcome"] == "dead"
+    dlq.succeed(dlq.claim(), result="logged")
+    assert queue.by_uid("a")["outcome"] == "dead" and "result" not in queue.by_uid("a")
+
+
+def test_a_forwarded_message_has_not_succeeded(queue):
+    middle, last = (queue.client.queue(f"{queue.name}.{name}") for name in ("middle", "last"))
+    last.put()
+    middle.put(forward_to=last.name)
+    queue.put(forward_to=middle.name)
+    queue.batch([{"payload": "x", "uid": uid} for uid in "ab"])
+    held = last.claim()
+    assert state(queue, "a") == (held["id"], "processing", None)
+    last.succeed(held, result="done")
+    assert (queue.by_uid("a")["result"], queue.cancel_uid("b")["queue"], last.claim()) == ("done", last.name, None)
+
+
+@pytest.mark.parametrize("is_acknowledged_first", [False, True])
+def test_a_retry_that_a_consumer_sends_through_a_delay_queue_takes_over(queue, is_acknowledged_first):
+    delay = queue.client.queue(queue.name + ".delay")
+    queue.enqueue(uid="a")
+    delay.put(ttl_seconds=30, dead_target={"queue": queue.name})
+    original = queue.claim()
+    if is_acknowledged_first:
+        queue.succeed(original)
+    retry = delay.enqueue(uid="a")
+    if not is_acknowledged_first:
+        queue.succeed(original)
+    assert state(queue, "a") == (retry["id"], "pending", None)
+    assert queue.claim(now=at(31))["id"] == retry["id"]
+    assert state(queue, "a", now=at(31)) == (retry["id"], "processing", None)
+
+
+def test_a_copy_for_the_next_step_or_from_a_dlq_consumer_is_no_retry(queue):
+    dlq, next_step = with_dlq(queue), queue.client.queue(queue.name + ".next")
+    queue.enqueue(uid="step")
+    original = queue.claim()
+    next_step.enqueue(uid="step", ttl_seconds=30)
+    queue.succeed(original)
+    assert state(queue, "step") == (original["id"], "succeeded", "succeeded")
+
+    queue.enqueue(uid="resent")
+    queue.fail(queue.claim(), permanent=True)
+    dlq.claim()
+    copy = queue.enqueue(uid="resent", ttl_seconds=30)
+    queue.fail(queue.claim(), permanent=True)
+    assert state(queue, "resent") == (copy["id"], "pending", "dead")
 
 
 def test_cancel(queue):

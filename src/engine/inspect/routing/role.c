@@ -5,6 +5,7 @@
 #include "engine/inspect/routing/redrive_mark.h"
 #include "engine/inspect/routing/route.h"
 #include "engine/store/envelopes.h"
+#include "model/uid.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -88,11 +89,23 @@ struct route_search {
     const struct record_message *message;
     bool (*is_goal)(const struct route_search *search, const struct queue *q);
     const struct queue *home; /* for is_home */
+    struct record_uid *uid;   /* for has_delivered_uid, which sets its home */
     unsigned hops_left;
 };
 
 static bool is_home(const struct route_search *search, const struct queue *q) {
     return q == search->home;
+}
+
+static bool has_delivered_uid(const struct route_search *search, const struct queue *q) {
+    const struct engine_state *st = &search->engine->st;
+    const uint64_t id = uid_newest(st, uid_address(q->number, search->uid->hash));
+    const struct slot *s = id != 0 ? slot_at(st, slot_find(st, id)) : NULL;
+    if (s == NULL || s->queue != q->place || arrived_dead(st, s) ||
+        (s->state != STATE_PROCESSING && s->state != STATE_SUCCEEDED))
+        return false;
+    search->uid->home = q->number;
+    return true;
 }
 
 static bool is_relay(const struct route_search *search, const struct queue *q) {
@@ -185,6 +198,16 @@ bool route_returns(struct engine *e, const struct queue *q, const struct record_
     const struct route_search search = {
         .engine = e, .message = m, .is_goal = is_home, .home = home};
     return (m->image.expires_at != 0 || q->effective.forward_to.n > 0) && search_from(search, q);
+}
+
+uint64_t route_uid_home(struct engine *e, const struct queue *q, const struct record_message *m) {
+    struct record_uid uid = {0};
+    const struct route_search search = {
+        .engine = e, .message = m, .is_goal = has_delivered_uid, .uid = &uid};
+    const bool moves_on = m->image.expires_at != 0 || q->effective.forward_to.n > 0;
+    return moves_on && uid_hash_from_headers(m->headers, &uid.hash) && search_from(search, q)
+               ? uid.home
+               : 0;
 }
 
 bool route_expires_to_relay(struct engine *e, const struct queue *q,

@@ -16,6 +16,10 @@ static inline bool queue_is_declared_dlq(const struct queue *q) {
 bool route_returns(struct engine *e, const struct queue *q, const struct record_message *m,
                    const struct queue *home);
 
+/* If `m`, which is entering `q`, is a consumer's retry of a message with the same uid: the number of the queue that delivered that
+ * message, and to which expiry and forwarding lead. Otherwise 0. */
+uint64_t route_uid_home(struct engine *e, const struct queue *q, const struct record_message *m);
+
 /* True if `m`, which is entering `q`, expires from there into a work queue that has had consumers, but no senders. */
 bool route_expires_to_relay(struct engine *e, const struct queue *q,
                             const struct record_message *m);
