@@ -324,7 +324,7 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
     put_error(w, m, flags);
     if (m->result.kind == RESULT_STORED)
         view_text(w, "result", m->result.text);
-    else if (m->result.kind != RESULT_NONE)
+    else if (result_omission_name(m->result.kind) != NULL)
         view_str(w, "result_omitted", result_omission_name(m->result.kind));
     put_lineage(w, m);
     if (m->candidate_count > 0 && (flags & VIEW_EXACT) == 0)

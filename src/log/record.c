@@ -176,7 +176,7 @@ static struct record_event event_get(struct in *in, struct span *data) {
     e.detail = get_data(in, data, detail);
     e.fingerprint = get_data(in, data, fingerprint);
     if (event & EVENT_HAS_RESULT) {
-        e.result.kind = get_up_to(in, RESULT_DISK_FULL);
+        e.result.kind = get_up_to(in, RESULT_SUPERSEDED);
         e.result.text = get_data(in, data, get32(in));
         in->bad |= e.result.kind == RESULT_NONE;
     }

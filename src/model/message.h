@@ -113,13 +113,14 @@ struct message_new {
     bool ignores_memory_max;
 };
 
-/* Stored in the log by number, up to RESULT_DISK_FULL. */
+/* Stored in the log by number, up to RESULT_SUPERSEDED. */
 enum result_kind {
     RESULT_NONE = 0,
     RESULT_STORED = 1,
-    /* The reasons why a result is omitted: */
     RESULT_TOO_LARGE = 2,
     RESULT_DISK_FULL = 3,
+    /* A newer message with its uid had not succeeded by then, so the acknowledgement says nothing about the job. */
+    RESULT_SUPERSEDED = 4,
     RESULT_LOST,
     RESULT_MASKED,
 };
@@ -130,7 +131,7 @@ struct job_result {
     struct span text;
 };
 
-/* NULL for RESULT_NONE and RESULT_STORED. */
+/* Why a result is omitted. NULL if there was none, or it is stored. */
 const char *result_omission_name(enum result_kind kind);
 
 /* The terms of conservation that are totals: of one queue, or of all queues that were deleted. */

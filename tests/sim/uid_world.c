@@ -30,6 +30,7 @@ struct item {
     enum queue_kind home, stored_in;
     unsigned uid;
     enum state outcome;
+    bool is_acknowledged;
     enum result_kind result_kind;
     size_t result_bytes;
 };
@@ -213,6 +214,14 @@ static void settle(struct world *w, const struct item *i, struct settle item) {
     expect_ok(w, "settle", result);
 }
 
+static bool is_superseded_in(const struct item *i, enum queue_kind queue) {
+    const uint64_t newest = i->uid != NO_UID ? expected_answer(queue, i->uid).id : i->id;
+    for (const struct item *k = i + 1; k < model.items + model.count; k++)
+        if (k->id == newest)
+            return !k->is_acknowledged;
+    return false;
+}
+
 /* In the dead-letter queue, a success does not change the producer's outcome. */
 static void succeed(struct world *w) {
     struct item *i = claim(w, random_below(w, QUEUE_COUNT));
@@ -227,6 +236,10 @@ static void succeed(struct world *w) {
            (struct settle){.action = SETTLE_SUCCEED,
                            .result = w->control == CONTROL_RESULT_OMITTED ? (struct job_result){0}
                                                                           : result});
+    i->is_acknowledged = true;
+    if (i->result_kind == RESULT_NONE &&
+        (is_superseded_in(i, i->home) || is_superseded_in(i, i->stored_in)))
+        i->result_kind = RESULT_SUPERSEDED;
 }
 
 static void fail(struct world *w) {
@@ -255,8 +268,7 @@ static void cancel(struct world *w) {
 /* A letter that a consumer has acknowledged cannot be sent again. */
 static struct item *pick_letter(struct world *w) {
     struct item *i = pick(w, STATE_DEAD);
-    struct message_view m;
-    return i != NULL && read_by_id(w, i->id, &m) && m.state != STATE_SUCCEEDED ? i : NULL;
+    return i != NULL && !i->is_acknowledged ? i : NULL;
 }
 
 static void replay(struct world *w) {

@@ -134,7 +134,7 @@ static bool image_is_sane(const struct message_image *m) {
 static uint8_t texts[EVENT_SPANS][UINT16_MAX];
 
 static struct job_result any_result(void) {
-    const enum result_kind kind = (enum result_kind)rng_below(&rng, RESULT_DISK_FULL + 1);
+    const enum result_kind kind = (enum result_kind)rng_below(&rng, RESULT_SUPERSEDED + 1);
     return (struct job_result){kind, any_span(texts[6], kind == RESULT_STORED ? UINT16_MAX : 0)};
 }
 

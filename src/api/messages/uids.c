@@ -32,12 +32,16 @@ static bool may_access(const struct call *c, enum action action, const struct ui
            call_permits(c, action, match->stored_in) || call_permits(c, ACTION_FOLLOW, c->queue);
 }
 
+static void reply_not_found(struct call *c) {
+    reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,
+                  "the queue stores no message with that uid");
+}
+
 /* False when the reply is set. */
 static bool find(struct call *c, enum action action, struct uid_match *ret) {
     const enum err e = engine_uid_find(call_engine(c), c->queue, c->key, ret);
     if (e == ERR_NO_MESSAGE)
-        reply_problem(&c->reply, 404, problem_of(e).title,
-                      "the queue stores no message with that uid");
+        reply_not_found(c);
     else if (e != OK)
         reply_error(&c->reply, e);
     else if (may_access(c, action, ret))
@@ -58,6 +62,10 @@ static bool show(struct call *c, const struct uid_match *match) {
     const enum err e = call_message(c, (struct span){0}, match->id, flags, &m);
     if (e != OK) {
         reply_error(&c->reply, e);
+        return true;
+    }
+    if (m.result.kind == RESULT_SUPERSEDED) {
+        reply_not_found(c);
         return true;
     }
     struct json_writer w;

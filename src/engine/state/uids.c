@@ -112,6 +112,15 @@ bool uid_is_indexed(const struct uid_index *x, uint64_t id) {
     return next_of_message(x, id, 0) != 0;
 }
 
+bool uid_is_superseded(const struct engine_state *st, uint64_t id) {
+    for (uint32_t i = 0; (i = next_of_message(&st->uids, id, i)) != 0;) {
+        const uint64_t newest = uid_newest(st, st->uids.entries[i].address);
+        if (newest != id && slot_at(st, slot_find(st, newest))->state != STATE_SUCCEEDED)
+            return true;
+    }
+    return false;
+}
+
 /* -- changes --------------------------------------------------------------------------------- */
 
 static void notify(const struct uid_index *x, struct hash128 address) {

@@ -152,6 +152,17 @@ def test_a_retry_that_a_consumer_sends_through_a_delay_queue_takes_over(queue, i
     assert state(queue, "a", now=at(31)) == (retry["id"], "processing", None)
 
 
+def test_the_original_of_a_purged_retry_is_no_success(queue):
+    queue.enqueue(uid="a")
+    original = queue.claim()
+    queue.enqueue(uid="a")
+    queue.succeed(original)
+    queue.fail(queue.claim(), permanent=True)
+    assert queue.client.post(queue.path + "/purge", {"confirm": queue.name}).status == 202
+    queue.by_uid("a", now=at(5), expect=404)
+    assert queue.read(original, now=at(5)).keys().isdisjoint({"result", "result_omitted"})
+
+
 def test_a_copy_for_the_next_step_or_from_a_dlq_consumer_is_no_retry(queue):
     dlq, next_step = with_dlq(queue), queue.client.queue(queue.name + ".next")
     queue.enqueue(uid="step")
