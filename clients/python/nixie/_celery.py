@@ -20,6 +20,7 @@ from celery import bootsteps, signals, states  # type: ignore[import]
 from celery.exceptions import Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
 from kombu.compression import compress  # type: ignore[import]
 
+from ._arguments import UID_HEADER
 from ._celery_chords import prepare_rerun
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
@@ -58,6 +59,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
 
     def on_prerun(task: Any, **_: Any) -> None:
         if task.app is app and not task.request.is_eager:
+            keep_uid_for_retries(task.request)
             prepare_rerun(task, reopen_chords)
 
     def report(task_id: str, request: Mapping[str, Any], error: BaseException, **overrides: str) -> None:
@@ -108,6 +110,12 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
     signals.task_prerun.connect(on_prerun, weak=False, dispatch_uid=f"nixie-{id(app)}")
     signals.task_postrun.connect(on_postrun, weak=False, dispatch_uid=f"nixie-{id(app)}")
     signals.task_received.connect(on_received, weak=False, dispatch_uid=f"nixie-{id(app)}")
+
+
+def keep_uid_for_retries(request: Any) -> None:
+    """Celery 5.2 omits custom headers from a retry. The uid would then name the acknowledged attempt, which looks like a success."""
+    if (uid := request.get(UID_HEADER)) is not None:
+        request.headers = {UID_HEADER: uid, **(request.headers or {})}
 
 
 def locate(queue: str, message_id: str) -> tuple[str, dict[str, object]]:

@@ -92,6 +92,20 @@ def wait_for_counts(worker, tasks, succeeded, dead=0):
     worker.until(lambda: (tasks.counts()["succeeded"], tasks.counts()["dead"]) == (succeeded, dead), lambda: (tasks.counts(), worker.notes()))
 
 
+# -- Uids
+
+@pytest.mark.parametrize("version", [VERSIONS[0], VERSIONS[1], VERSIONS[-1]])
+def test_a_uid_follows_the_retries_of_a_task(celery_worker, tasks):
+    worker = celery_worker("""
+@app.task(autoretry_for=[Exception], max_retries=2, default_retry_delay=0)
+def retried(order):
+    charge(order)
+
+retried.apply_async(["bad"], headers={"nixie-uid": "order-17"})""", pool="solo")
+    wait_for_counts(worker, tasks, succeeded=2, dead=1)
+    assert [letter["headers"].get("nixie-uid") for letter in tasks.letters()] == ["order-17"]
+
+
 # -- Lost connections
 
 POOLS = [*((version, "prefork") for version in VERSIONS),
