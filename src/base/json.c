@@ -590,10 +590,10 @@ bool json_is(const struct json *v, enum json_kind kind) {
 const struct json *json_get(const struct json *v, const char *name) {
     if (!json_is(v, JSON_OBJECT))
         return NULL;
-    size_t n = strlen(name);
+    /* Most lookups are for absent members, and the first byte spares them the comparison. */
     for (size_t i = v->n; i-- > 0;) {
         const struct json *item = v->items + 2 * i;
-        if (item->n == n && memcmp(item->text, name, n) == 0)
+        if (item->text[0] == name[0] && span_equal_str(span_of(item->text, item->n), name))
             return item + 1;
     }
     return NULL;

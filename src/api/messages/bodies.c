@@ -169,7 +169,9 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
 
     switch (action) {
     case SETTLE_SUCCEED:
-        s.result = read_result(f);
+        if (json_count(f->object) >
+            (is_item ? 2U : 0U) + s.has_token) /* beside id, action and lease */
+            s.result = read_result(f);
         break;
     case SETTLE_FAIL:
         s.error = field_string(f, "error", SIZE_MAX);
