@@ -14,6 +14,7 @@ const ROLES: Record<Role, string> = {
   monitor: 'Counts and causes',
   read: 'Also messages',
   produce: 'Send messages',
+  track: 'Read and cancel by uid',
   consume: 'Receive messages',
   report: 'Report errors',
   operate: 'Redrive, discard, pause',
