@@ -231,11 +231,10 @@ static void succeed(struct world *w) {
     i->result_kind = random_below(w, RESULT_TOO_LARGE + 1);
     if (i->result_kind == RESULT_STORED)
         i->result_bytes = random_below(w, 4) ? random_below(w, 100) : LIMIT_RESULT;
-    const struct job_result result = {i->result_kind, filler(i->id, i->result_bytes)};
-    settle(w, i,
-           (struct settle){.action = SETTLE_SUCCEED,
-                           .result = w->control == CONTROL_RESULT_OMITTED ? (struct job_result){0}
-                                                                          : result});
+    struct settle success = {.action = SETTLE_SUCCEED};
+    if (w->control != CONTROL_RESULT_OMITTED)
+        success.result = (struct job_result){i->result_kind, filler(i->id, i->result_bytes)};
+    settle(w, i, success);
     i->is_acknowledged = true;
     if (i->result_kind == RESULT_NONE &&
         (is_superseded_in(i, i->home) || is_superseded_in(i, i->stored_in)))
