@@ -24,15 +24,17 @@
 #include <assert.h>
 #include <sys/param.h>
 
+static const struct settle PLAIN_SUCCESS = {.action = SETTLE_SUCCEED};
+
 /* A success is stored without a detail, which is far more compact, unless it is a webhook's response. */
 static bool records_detail(const struct engine *e, const struct slot *s,
                            const struct settle *item) {
-    return item != NULL && item->detail.n > 0 && queue_at(&e->st, s->queue)->effective.is_push &&
+    return item->detail.n > 0 && queue_at(&e->st, s->queue)->effective.is_push &&
            log_has_room(e->log, LOG_USE_OPTIONAL, STATE_RECORD_BYTES + item->detail.n);
 }
 
 static bool has_result(const struct settle *item) {
-    return item != NULL && item->result.kind != RESULT_NONE;
+    return item->result.kind != RESULT_NONE;
 }
 
 /* Its uid would otherwise report this success once the newer message is removed, although that may be the job's failed retry. */
@@ -57,7 +59,6 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now,
     emit_state(e, &r);
 }
 
-/* `item` may be NULL. */
 static void succeed(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     struct queue *q = queue_at(&e->st, s->queue);
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
@@ -82,10 +83,12 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
 }
 
 void succeed_message(struct engine *e, struct slot *s, int64_t now) {
-    succeed(e, s, now, NULL);
+    succeed(e, s, now, &PLAIN_SUCCESS);
 }
 
 void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    if (item == NULL)
+        item = &PLAIN_SUCCESS;
     if (rewind_defer_success(e, s, now)) {
         if (has_result(item))
             emit_early_result(e, s, now, result_fit(e, item->result));
