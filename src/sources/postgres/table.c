@@ -360,8 +360,8 @@ static void add_size(struct outbox_table *t, const char *column) {
         buf_printf(&t->sql, "coalesce(octet_length(%s::text), 0)", column);
 }
 
-/* Only the rows within the limit are converted to text, and OFFSET 0 makes that happen once, which matters for jsonb. The running sum ends
- * the batch with the row that reaches BATCH_BYTES. An oversized row comes without its digest and its texts. */
+/* Only the rows within the limit are converted to text, and OFFSET 0 makes that happen once, which matters for jsonb. Its ORDER BY saves
+ * a sort. The running sum ends the batch with the row that reaches BATCH_BYTES. An oversized row comes without its digest and its texts. */
 static void write_select(struct outbox_table *t, const struct outbox_exclusions *excluded) {
     struct buf *sql = &t->sql;
     buf_printf(
@@ -395,7 +395,7 @@ static void write_select(struct outbox_table *t, const struct outbox_exclusions 
     }
     buf_printf(
         sql,
-        "%s ORDER BY id LIMIT %zu) AS first_rows OFFSET 0) AS texts) AS sized) AS judged) AS summed "
+        "%s ORDER BY id LIMIT %zu) AS first_rows ORDER BY id OFFSET 0) AS texts) AS sized) AS judged) AS summed "
         "WHERE total - bytes < %d OR NOT fits ORDER BY id",
         excluded->queue_count > 0 ? ")" : "", t->row_limit, BATCH_BYTES);
 }
