@@ -22,6 +22,7 @@ def where(client, queue):
     others["/backup/segments"] = client.get("/backup").json["last_segment"]
     queue.enqueue("z")
     in_hand = queue.claim_many(2)[0]["id"]
+    queue.enqueue("w", uid="k", delay_seconds=3600)
 
     def path(template):
         folder, _, verb = template.rpartition("/")

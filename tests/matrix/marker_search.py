@@ -16,7 +16,7 @@ from lib.server import ROOT, Server
 from lib.webhooks import Endpoint
 from matrix.markers import PROJECT, Scenario
 
-ROLES = ["monitor", "produce", "read", "operate"]
+ROLES = ["monitor", "produce", "read", "track", "operate"]
 
 
 def table(files, pattern):
@@ -120,10 +120,11 @@ class Visitor:
 
 
 def list_objects(admin):
-    """Values for the parameters of paths: every queue, message, cause and job."""
+    """Values for the parameters of paths: every queue, message, cause, uid and job."""
     queues = [q["queue"] for q in admin.get("/queues?limit=1000").json["queues"]]
     objects = [{"queue": queue, "id": m["id"]} for queue in queues for m in admin.queue(queue).all() or [{"id": 1}]]
     objects += [{"queue": "http", "key": key} for key in ("/", "middle", *(group["key"] for group in admin.groups(limit=1000, all="yes")))]
+    objects += [{"queue": queue, "key": "job"} for queue in queues]
     objects += [{"queue": "bound", "job": job} for job in range(1, 12)]
     common = {"vhost": "/", "exchange": "middle", "destination": "lower"}
     return [{name: encode(str(value)) for name, value in (common | o).items()} for o in objects]

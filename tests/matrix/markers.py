@@ -108,7 +108,8 @@ class Scenario:
 
     def send(self, name, path=None, **fields):
         payload, headers = self.content(name)
-        return self.call("POST", f"{path or '/queues/' + name}/messages", {"payload": payload, "headers": headers, **fields})
+        return self.call("POST", f"{path or '/queues/' + name}/messages",
+                         {"payload": payload, "headers": headers, "uid": "job", **fields})
 
     def fail_all(self, queue):
         """The worker receives the original values, and quotes them."""

@@ -28,6 +28,7 @@ def test_without_the_mask_every_marker_is_found(tmp_path):
     found = leaks(scenario.markers, visitors["read"])
     assert set().union(*found.values()) == set(scenario.markers.forms)
     paths = "events audit redrives groups groups/{key}/differences queues/{queue} queues/{queue}/export".split()
+    paths.append("queues/{queue}/uids/{key}")
     assert {"alert", *(f"GET /{path}" for path in paths)} <= set(found)
 
 
