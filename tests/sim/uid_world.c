@@ -4,7 +4,8 @@
  * I1 A uid names the newest stored message that has it, among those that were sent to the queue or are stored in it.
  * I2 The outcome is that of the message's last operation.
  * I3 A result is unchanged for as long as its message is stored.
- * I4 A watch is notified whenever the answer for its uid changes. */
+ * I4 A watch is notified whenever the answer for its uid changes.
+ * I5 A cancellation finds all unfinished messages among those of I1. */
 #include "sim/uid_world.h"
 
 #include "engine/store/context.h"
@@ -111,10 +112,14 @@ static void follow_engine(struct world *w) {
     model.count = kept;
 }
 
+static bool has_address(const struct item *i, enum queue_kind queue, unsigned uid) {
+    return i->uid == uid && (i->home == queue || i->stored_in == queue);
+}
+
 static struct answer expected_answer(enum queue_kind queue, unsigned uid) {
     struct answer newest = {0};
     for (const struct item *i = model.items; i < model.items + model.count; i++)
-        if (i->uid == uid && (i->home == queue || i->stored_in == queue))
+        if (has_address(i, queue, uid))
             newest = (struct answer){i->id, i->outcome};
     return newest;
 }
@@ -131,11 +136,30 @@ static void check_lookup(struct world *w, enum queue_kind queue, unsigned uid) {
                    state_name(match.outcome), state_name(expected.outcome));
 }
 
+static void check_unfinished(struct world *w, enum queue_kind queue, unsigned uid) {
+    struct uid_matches found;
+    if (!engine_uid_find_unfinished(w->engine, span_str(QUEUES[queue]), uid_text(uid), &found))
+        world_fail(w, "I5: uid %u of %s has too many messages", uid, QUEUES[queue]);
+    size_t count = 0;
+    for (const struct item *i = model.items; i < model.items + model.count; i++) {
+        if (!has_address(i, queue, uid) || i->outcome != STATE_PENDING)
+            continue;
+        if (count == found.count || found.items[count].id != i->id ||
+            !found.items[count].is_waiting)
+            world_fail(w, "I5: a cancellation would miss message %" PRIu64, i->id);
+        count++;
+    }
+    if (count < found.count)
+        world_fail(w, "I5: a cancellation would include message %" PRIu64, found.items[count].id);
+}
+
 static void check(struct world *w) {
     follow_engine(w);
     for (enum queue_kind queue = 0; queue < QUEUE_COUNT; queue++)
-        for (unsigned uid = 0; uid < UID_COUNT; uid++)
+        for (unsigned uid = 0; uid < UID_COUNT; uid++) {
             check_lookup(w, queue, uid);
+            check_unfinished(w, queue, uid);
+        }
     const struct answer now = expected_answer(WITH_DLQ, 0);
     if ((now.id != model.watched.id || now.outcome != model.watched.outcome) && !model.is_notified)
         world_fail(w, "I4: the answer changed without a notification");

@@ -1,4 +1,6 @@
 /* Acting on one dead letter. */
+#include "api/dead_letters/letter.h"
+
 #include "api/dead_letters/job_plan.h"
 #include "api/dead_letters/jobs_body.h"
 #include "api/dead_letters/redrive_access.h"
@@ -217,15 +219,24 @@ void handle_undiscard(struct call *c) {
 
 /* -- what waits ------------------------------------------------------------------------------ */
 
-void handle_cancel(struct call *c) {
+bool call_cancel(struct call *c) {
     static const char *const names[] = {"why", "reason", NULL};
     struct span values[2];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     enum discard_reason why = values[0].p != NULL ? why_read(values[0], errors) : DISCARD_OBSOLETE;
     struct act act = {.reason = parameter_text(values[1], "reason", LIMIT_AUDIT_REASON, errors)};
-    if (call_is_valid(c) && call_actor(c, &act.actor))
-        reply_to(c, engine_cancel(call_engine(c), c->now, c->queue, c->id, why, &act), &cancelling);
+    if (!call_is_valid(c) || !call_actor(c, &act.actor))
+        return false;
+    const enum err e = engine_cancel(call_engine(c), c->now, c->queue, c->id, why, &act);
+    if (e != OK)
+        refuse(c, e, &cancelling);
+    return e == OK;
+}
+
+void handle_cancel(struct call *c) {
+    if (call_cancel(c))
+        call_show(c, c->id);
 }
 
 void handle_hurry(struct call *c) {

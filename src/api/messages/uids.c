@@ -2,6 +2,7 @@
 #include "engine/uids.h"
 
 #include "api/access.h"
+#include "api/dead_letters/letter.h"
 #include "api/front.h"
 #include "api/messages/story.h"
 #include "api/parameters.h"
@@ -32,23 +33,41 @@ static bool may_access(const struct call *c, enum action action, const struct ui
            call_permits(c, action, match->stored_in) || call_permits(c, ACTION_FOLLOW, c->queue);
 }
 
-static void reply_not_found(struct call *c) {
-    reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,
-                  "the queue stores no message with that uid");
+/* False when the reply is set. */
+static bool check_access(struct call *c, enum action action, const struct uid_match *match) {
+    if (may_access(c, action, match))
+        return true;
+    reply_problem(&c->reply, 403, "forbidden",
+                  "the message has moved to another queue; following it needs the role track");
+    return false;
 }
 
 /* False when the reply is set. */
-static bool find(struct call *c, enum action action, struct uid_match *ret) {
+static bool find(struct call *c, struct uid_match *ret) {
     const enum err e = engine_uid_find(call_engine(c), c->queue, c->key, ret);
     if (e == ERR_NO_MESSAGE)
-        reply_not_found(c);
+        reply_problem(&c->reply, 404, problem_of(e).title,
+                      "the queue stores no message with that uid");
     else if (e != OK)
         reply_error(&c->reply, e);
-    else if (may_access(c, action, ret))
-        return true;
+    return e == OK;
+}
+
+/* Needs PREFETCH_VIEW. False when the reply is set. */
+static bool read_match(struct call *c, const struct uid_match *match, struct message_view *ret) {
+    /* The result of a dead-letter queue's consumer is not the job's. */
+    const unsigned flags = match->outcome == STATE_SUCCEEDED ? VIEW_RESULT : 0;
+    const enum err e = call_message(c, (struct span){0}, match->id, flags, ret);
+    if (e != OK)
+        reply_error(&c->reply, e);
+    else if (ret->result.kind == RESULT_SUPERSEDED)
+        reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,
+                      "message %" PRIu64
+                      " was forwarded or replaced, and the queue does not know its outcome; "
+                      "if it went to a topic, ask the queue of each subscription",
+                      match->id);
     else
-        reply_problem(&c->reply, 403, "forbidden",
-                      "the message has moved to another queue; following it needs the role track");
+        return true;
     return false;
 }
 
@@ -57,17 +76,8 @@ static bool show(struct call *c, const struct uid_match *match) {
     if (!engine_prefetch(call_engine(c), &match->id, 1, PREFETCH_VIEW))
         return false;
     struct message_view m;
-    /* The result of a dead-letter queue's consumer is not the job's. */
-    const unsigned flags = match->outcome == STATE_SUCCEEDED ? VIEW_RESULT : 0;
-    const enum err e = call_message(c, (struct span){0}, match->id, flags, &m);
-    if (e != OK) {
-        reply_error(&c->reply, e);
+    if (!read_match(c, match, &m))
         return true;
-    }
-    if (m.result.kind == RESULT_SUPERSEDED) {
-        reply_not_found(c);
-        return true;
-    }
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
@@ -111,7 +121,7 @@ static void waiter_free(struct outcome_waiter *w) {
 /* False if the waiter goes on. Something then calls on_check again. */
 static bool build_reply(struct outcome_waiter *w, struct call *c) {
     struct uid_match match;
-    if (!find(c, ACTION_TRACK, &match))
+    if (!find(c, &match) || !check_access(c, ACTION_TRACK, &match))
         return true;
     if (match.outcome == STATE_PENDING && !w->is_due)
         return false;
@@ -188,6 +198,53 @@ static void wait_for_outcome(struct call *c, int64_t wait_ms) {
     c->waits = true;
 }
 
+/* -- cancelling ------------------------------------------------------------------------------ */
+
+/* Says why this message, which is not waiting, cannot be cancelled. */
+static void refuse_cancellation(struct call *c, const struct uid_match *match) {
+    if (!check_access(c, ACTION_CANCEL, match))
+        return;
+    c->comes_again = !engine_prefetch(call_engine(c), &match->id, 1, PREFETCH_VIEW);
+    struct message_view m;
+    if (c->comes_again || !read_match(c, match, &m))
+        return;
+    /* A dead letter may be pending in a dead-letter queue. */
+    const char *status =
+        match->outcome == STATE_DEAD ? state_name(STATE_DEAD) : message_status_name(&m);
+    const struct problem p = problem_of(ERR_WRONG_STATE);
+    reply_problem(&c->reply, p.status, p.title,
+                  "message %" PRIu64 " is %s: only a waiting message can be cancelled", match->id,
+                  status);
+}
+
+/* Cancels none unless it may cancel all. The newest goes last, so that the uid is not reported as discarded if a full disk or a crash
+ * interrupts this. */
+static void cancel_all(struct call *c, const struct uid_matches *unfinished) {
+    uint64_t ids[UID_UNFINISHED_MAX];
+    for (size_t i = 0; i < unfinished->count; i++) {
+        const struct uid_match *match = &unfinished->items[i];
+        if (!match->is_waiting) {
+            refuse_cancellation(c, match);
+            return;
+        }
+        if (!check_access(c, ACTION_CANCEL, match))
+            return;
+        ids[i] = match->id;
+    }
+    const size_t last = unfinished->count - 1;
+    c->comes_again = !engine_prefetch(call_engine(c), ids, last, PREFETCH_VIEW) ||
+                     !engine_prefetch(call_engine(c), &ids[last], 1, PREFETCH_ALL);
+    if (c->comes_again)
+        return;
+    for (size_t i = 0; i <= last; i++) {
+        c->queue = unfinished->items[i].stored_in;
+        c->id = ids[i];
+        if (!call_cancel(c))
+            return;
+    }
+    call_show(c, c->id);
+}
+
 /* -- the handlers ---------------------------------------------------------------------------- */
 
 void handle_uid(struct call *c) {
@@ -197,7 +254,7 @@ void handle_uid(struct call *c) {
     const uint64_t wait_seconds =
         parameter_number(wait, "wait", 0, LIMIT_OUTCOME_WAIT_SECONDS, 0, &c->api->errors);
     struct uid_match match;
-    if (!check_uid(c) || !find(c, ACTION_TRACK, &match))
+    if (!check_uid(c) || !find(c, &match) || !check_access(c, ACTION_TRACK, &match))
         return;
     if (match.outcome == STATE_PENDING && wait_seconds > 0)
         wait_for_outcome(c, (int64_t)wait_seconds * 1000);
@@ -206,19 +263,17 @@ void handle_uid(struct call *c) {
 }
 
 void handle_uid_cancel(struct call *c) {
-    struct uid_match match;
-    if (!check_uid(c) || !find(c, ACTION_CANCEL, &match))
+    struct uid_match newest;
+    if (!check_uid(c) || !find(c, &newest))
         return;
-    if (match.outcome == STATE_DEAD) { /* although it may be pending in a dead-letter queue */
+    struct uid_matches unfinished;
+    if (!engine_uid_find_unfinished(call_engine(c), c->queue, c->key, &unfinished)) {
         const struct problem p = problem_of(ERR_WRONG_STATE);
         reply_problem(&c->reply, p.status, p.title,
-                      "message %" PRIu64 " is dead: only a waiting message can be cancelled",
-                      match.id);
-        return;
+                      "too many messages share that uid: cancel them by id or with a filter");
+    } else if (unfinished.count == 0) {
+        refuse_cancellation(c, &newest);
+    } else {
+        cancel_all(c, &unfinished);
     }
-    c->queue = match.stored_in;
-    c->id = match.id;
-    c->comes_again = !engine_prefetch(call_engine(c), &c->id, 1, PREFETCH_ALL);
-    if (!c->comes_again)
-        handle_cancel(c);
 }

@@ -166,13 +166,15 @@ static void derive_failed_id(const struct engine *e, const struct record_message
         to->failed_id = from->failed_id ? from->failed_id : first_id;
 }
 
-/* A successor is newer, so it takes over its predecessor's uid if both have the same home. That is right for a forwarded message, whose
- * original only seems to have succeeded, but not for a further copy of a dead letter. */
-static void derive_uid_home(const struct predecessor *p, const struct queue *to,
-                            struct record_message *m) {
+/* A successor is newer, so it takes over its predecessor's uid if both have the same home. That is right for a message that is
+ * forwarded to a queue, but not for one of a topic's copies, or for a further copy of a dead letter. */
+static void derive_uid_home(const struct engine *e, const struct predecessor *p,
+                            const struct queue *to, struct record_message *m) {
+    const struct span forward_to = queue_at(&e->st, p->slot->queue)->effective.forward_to;
     if (p->kind == SUCCESSOR_FAN_OUT)
         m->uid.home = m->queue;
-    else if (p->kind == SUCCESSOR_FORWARD && !to->effective.archive.is_set)
+    else if (p->kind == SUCCESSOR_FORWARD && span_equal(queue_name(to), forward_to) &&
+             !to->effective.archive.is_set)
         m->uid.home = p->record->uid.home;
 }
 
@@ -184,7 +186,7 @@ void message_derive(struct engine *e, const struct predecessor *p, struct record
     assert(image_phase(&m->image) == PHASE_LIVE && m->id != p->slot->id);
     m->parent_id = p->kind == SUCCESSOR_EDIT ? p->slot->id : 0;
     m->origin_id = m->failed_id = 0;
-    derive_uid_home(p, to, m);
+    derive_uid_home(e, p, to, m);
     derive_origin(e, p, m);
     if (row->masks == MASKS_ADDED) {
         const struct message_view original = mask_view_of(e, p->slot, p->record);

@@ -16,6 +16,23 @@ static enum state outcome_of(const struct engine_state *st, const struct slot *s
     return s->state == STATE_SUCCEEDED ? STATE_SUCCEEDED : STATE_PENDING;
 }
 
+/* False if the message is being deleted with its queue. */
+static bool read_match(const struct engine_state *st, const struct queue *asked, uint64_t id,
+                       struct uid_match *ret) {
+    const struct slot *s = slot_at(st, slot_find(st, id));
+    const struct queue *stored_in = queue_at(st, s->queue);
+    if (stored_in->dropping)
+        return false;
+    const enum state outcome = outcome_of(st, s);
+    *ret = (struct uid_match){.id = id,
+                              .stored_in = queue_name(stored_in),
+                              .is_owned = stored_in == asked ||
+                                          span_equal(slot_source(st, s), queue_name(asked)),
+                              .outcome = outcome,
+                              .is_waiting = outcome == STATE_PENDING && s->state == STATE_PENDING};
+    return true;
+}
+
 enum err engine_uid_find(const struct engine *e, struct span queue, struct span uid,
                          struct uid_match *ret) {
     const struct engine_state *st = &e->st;
@@ -25,15 +42,28 @@ enum err engine_uid_find(const struct engine *e, struct span queue, struct span 
     const uint64_t id = uid_newest(st, uid_address(q->number, uid_hash(uid)));
     if (id == 0)
         return log_allows_format(e->log, UID_FORMAT) ? ERR_NO_MESSAGE : ERR_OLD_NODE;
-    const struct slot *s = slot_at(st, slot_find(st, id));
-    const struct queue *stored_in = queue_at(st, s->queue);
-    if (stored_in->dropping)
-        return ERR_NO_MESSAGE;
-    *ret = (struct uid_match){.id = id,
-                              .stored_in = queue_name(stored_in),
-                              .is_owned = stored_in == q || span_equal(slot_source(st, s), queue),
-                              .outcome = outcome_of(st, s)};
-    return OK;
+    return read_match(st, q, id, ret) ? OK : ERR_NO_MESSAGE;
+}
+
+bool engine_uid_find_unfinished(const struct engine *e, struct span queue, struct span uid,
+                                struct uid_matches *ret) {
+    const struct engine_state *st = &e->st;
+    const struct queue *q = queue_by_name(st, queue);
+    assert(q != NULL);
+    const struct hash128 address = uid_address(q->number, uid_hash(uid));
+    size_t scanned = 0;
+    ret->count = 0;
+    for (uint64_t id = 0; (id = uid_after(st, address, id)) != 0;) {
+        if (++scanned > UID_SCANNED_MAX)
+            return false;
+        struct uid_match match;
+        if (!read_match(st, q, id, &match) || match.outcome != STATE_PENDING)
+            continue;
+        if (ret->count == UID_UNFINISHED_MAX)
+            return false;
+        ret->items[ret->count++] = match;
+    }
+    return true;
 }
 
 void engine_uid_watch(struct engine *e, struct span queue, struct span uid,

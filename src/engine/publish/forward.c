@@ -120,8 +120,12 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
     p.messages = &m;
     struct buf key_memory = {.max = SIZE_MAX};
     *ret = address(e, now, q->effective.forward_to, &m, &p, &key_memory);
-    const struct queue_settle done = {.queue = span_of(q->name, q->name_bytes),
-                                      .item = {.action = SETTLE_SUCCEED, .id = v->id}};
+    /* The original's uid must not report this success, even if no copy takes the uid over. */
+    const enum result_kind result =
+        uid_is_indexed(&e->st.uids, v->id) ? RESULT_SUPERSEDED : RESULT_NONE;
+    const struct queue_settle done = {
+        .queue = span_of(q->name, q->name_bytes),
+        .item = {.action = SETTLE_SUCCEED, .id = v->id, .result.kind = result}};
     const struct transaction t = {
         .publishes = &p, .publish_count = 1, .settles = &done, .settle_count = 1};
     enum err err = ret->text ? OK : engine_commit(e, now, &t);

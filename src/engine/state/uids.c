@@ -108,6 +108,11 @@ uint64_t uid_newest(const struct engine_state *st, struct hash128 address) {
     return i != 0 ? st->uids.entries[i].id : 0;
 }
 
+uint64_t uid_after(const struct engine_state *st, struct hash128 address, uint64_t id) {
+    const uint32_t i = treap_behind(&ENTRIES, st, root_of(&st->uids, address), &id);
+    return i != 0 ? st->uids.entries[i].id : 0;
+}
+
 bool uid_is_indexed(const struct uid_index *x, uint64_t id) {
     return next_of_message(x, id, 0) != 0;
 }

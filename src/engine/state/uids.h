@@ -35,6 +35,8 @@ void uid_index_release(struct uid_index *x);
 struct hash128 uid_address(uint64_t queue, struct hash128 uid);
 /* The highest id with this address; 0 = none. */
 uint64_t uid_newest(const struct engine_state *st, struct hash128 address);
+/* The lowest id with this address that is above `id`; 0 = none. */
+uint64_t uid_after(const struct engine_state *st, struct hash128 address, uint64_t id);
 bool uid_is_indexed(const struct uid_index *x, uint64_t id);
 /* True if an address of the message names a newer one, which has not succeeded. */
 bool uid_is_superseded(const struct engine_state *st, uint64_t id);

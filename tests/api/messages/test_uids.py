@@ -136,6 +136,22 @@ def test_a_forwarded_message_has_not_succeeded(queue):
     assert (queue.by_uid("a")["result"], queue.cancel_uid("b")["queue"], last.claim()) == ("done", last.name, None)
 
 
+@pytest.mark.parametrize("subscription_count", [0, 1, 2])
+def test_a_queue_that_forwards_to_a_topic_reports_no_outcome(queue, subscription_count):
+    client, topic = queue.client, queue.name + ".topic"
+    subscribers = [client.queue(f"{queue.name}.{n}") for n in range(subscription_count)]
+    client.put(f"/topics/{topic}", {})
+    for subscriber in subscribers:
+        assert client.put(f"/topics/{topic}/subscriptions/{subscriber.name}", {}).status == 201
+    queue.put(forward_to=topic)
+    queue.enqueue(uid="a")
+    assert "does not know its outcome" in queue.cancel_uid("a", expect=404)["detail"]
+    for subscriber in reversed(subscribers):
+        subscriber.succeed(subscriber.claim())
+        assert subscriber.by_uid("a")["outcome"] == "succeeded"
+    assert "does not know its outcome" in queue.by_uid("a", expect=404, wait=60)["detail"]
+
+
 @pytest.mark.parametrize("is_acknowledged_first", [False, True])
 def test_a_retry_that_a_consumer_sends_through_a_delay_queue_takes_over(queue, is_acknowledged_first):
     delay = queue.client.queue(queue.name + ".delay")
@@ -188,6 +204,41 @@ def test_cancel(queue):
     assert state(queue, "waiting") == (waiting, "discarded", "discarded") and queue.claim() is None
     assert [entry["reason"] for entry in queue.client.audit(queue=queue.name, action="cancel")] == ["sent twice"]
     queue.cancel_uid("waiting", expect=409)
+
+
+def test_cancel_discards_every_waiting_message_with_the_uid(queue):
+    first, other, second, newest = (queue.enqueue(uid=uid) for uid in "abaa")
+    assert queue.cancel_uid("a")["id"] == newest["id"]
+    assert [queue.read(m)["status"] for m in (first, other, second, newest)] == ["discarded", "pending", "discarded", "discarded"]
+    assert len(queue.client.audit(queue=queue.name, action="cancel")) == 3
+
+
+@pytest.mark.parametrize("outcome", ["succeeded", "dead", "discarded"])
+def test_cancel_reaches_a_waiting_message_behind_a_finished_one(queue, outcome):
+    older, newer = queue.enqueue(uid="a", delay_seconds=3600), queue.enqueue(uid="a")
+    if outcome == "discarded":
+        assert queue.client.delete(f"{queue.path}/messages/{newer['id']}").status == 200
+    else:
+        ENDINGS[outcome](queue)
+    assert queue.cancel_uid("a")["id"] == older["id"]
+    assert (queue.read(older)["status"], queue.read(newer)["status"]) == ("discarded", outcome)
+
+
+def test_cancel_changes_nothing_while_a_message_with_the_uid_is_in_flight(queue):
+    older, running, newer = (queue.enqueue(uid="a", delay_seconds=delay) for delay in (60, 0, 60))
+    queue.claim()
+    assert f"message {running['id']} is processing" in queue.cancel_uid("a", expect=409)["detail"]
+    assert queue.read(older)["status"] == queue.read(newer)["status"] == "pending"
+
+
+def test_cancel_refuses_more_than_a_hundred_messages_but_does_not_count_finished_ones(queue):
+    for _ in range(2):
+        queue.batch([{"payload": "x", "uid": "a"}] * 100)
+        queue.cancel_uid("a")
+        assert queue.claim() is None
+    queue.batch([{"payload": "x", "uid": "a"}] * 101)
+    assert "too many messages" in queue.cancel_uid("a", expect=409)["detail"]
+    assert len(queue.client.audit(queue=queue.name, action="cancel", limit=1000)) == 200
 
 
 # -- waiting ----------------------------------------------------------------------------------------------------------------
@@ -294,3 +345,15 @@ def test_other_roles_reach_only_what_they_reach_by_id(admin):
     operator.by_uid("a", expect=403)
     operator.cancel_uid("a", expect=403)
     assert grant(admin, "track", queues=["own"]).queue("own").cancel_uid("a")["status"] == "discarded"
+
+
+def test_cancel_needs_access_to_every_waiting_message(admin):
+    own = admin.queue("own")
+    admin.queue("foreign").put()
+    own.dead(uid="a")
+    assert admin.post("/redrives", {"queue": "own", "all": True, "to": "foreign"}).status == 202
+    admin.now = at(5)
+    newer = own.enqueue(uid="a")
+    grant(admin, "operate", queues=["own"]).queue("own").cancel_uid("a", expect=403)
+    assert grant(admin, "track", queues=["own"]).queue("own").cancel_uid("a")["id"] == newer["id"]
+    assert admin.queue("foreign").claim() is None
