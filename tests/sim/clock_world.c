@@ -61,12 +61,6 @@ static int64_t keep_ms(enum kind kind) {
     return kind == DISCARDED ? LIMIT_UNDISCARD_MS : KEEP_MS;
 }
 
-static void expect_ok(struct world *w, const char *operation, enum err result) {
-    w->report->operations++;
-    if (result != OK)
-        world_fail(w, "%s: %s", operation, err_text(result));
-}
-
 /* -- the ledger ------------------------------------------------------------------------------ */
 
 static void note_time(struct world *w, int64_t now) {
@@ -151,16 +145,17 @@ static uint64_t claim(struct world *w, enum kind kind, int64_t now) {
     const struct claim one = {.count = 1, .bytes_max = SIZE_MAX};
     uint64_t id;
     size_t n;
-    expect_ok(w, "claim", engine_claim(w->engine, now, span_str(QUEUES[kind]), &one, &id, &n));
+    world_expect_ok(w, "claim",
+                    engine_claim(w->engine, now, span_str(QUEUES[kind]), &one, &id, &n));
     return n > 0 ? id : 0;
 }
 
 static void settle(struct world *w, enum kind kind, uint64_t id, enum settle_action action) {
     const struct settle item = {.action = action, .id = id, .delay_ms = -1, .permanent = true};
     enum err result;
-    expect_ok(w, "settle",
-              engine_settle(w->engine, w->now, span_str(QUEUES[kind]), &item, 1, &result));
-    expect_ok(w, "settle", result);
+    world_expect_ok(w, "settle",
+                    engine_settle(w->engine, w->now, span_str(QUEUES[kind]), &item, 1, &result));
+    world_expect_ok(w, "settle", result);
 }
 
 /* -- steps ----------------------------------------------------------------------------------- */
@@ -179,12 +174,12 @@ static void add_item(struct world *w) {
                                   .delay_ms = kind == DELAYED ? KEEP_MS : -1,
                                   .ttl_ms = kind == EXPIRING || kind == ORDERED ? KEEP_MS : -1};
     struct enqueued done;
-    expect_ok(w, "enqueue", engine_enqueue(w->engine, w->now, queue, &m, 1, &done));
+    world_expect_ok(w, "enqueue", engine_enqueue(w->engine, w->now, queue, &m, 1, &done));
     if (kind <= DISCARDED)
         settle(w, kind, claim(w, kind, w->now), kind == SUCCEEDED ? SETTLE_SUCCEED : SETTLE_FAIL);
     if (kind == DISCARDED)
-        expect_ok(w, "discard",
-                  engine_discard(w->engine, w->now, queue, done.id, DISCARD_TEST, &OPERATOR));
+        world_expect_ok(w, "discard",
+                        engine_discard(w->engine, w->now, queue, done.id, DISCARD_TEST, &OPERATOR));
     if (kind == LEASED)
         (void)claim(w, kind, w->now);
     world_note(w, "added %s %" PRIu64, QUEUES[kind], done.id);
@@ -199,7 +194,7 @@ static void try_delivery(struct world *w) {
     struct message_view m;
     if (id == 0)
         return;
-    expect_ok(w, "read", engine_message(w->engine, span_str(QUEUES[kind]), id, &m));
+    world_expect_ok(w, "read", engine_message(w->engine, span_str(QUEUES[kind]), id, &m));
     if (m.expires_at <= w->now)
         world_fail(w, "K3: message %" PRIu64 " was delivered after its TTL", id);
     settle(w, kind, id, SETTLE_RELEASE);
@@ -273,12 +268,12 @@ static void release(struct world *w) {
 
 static void check_corrected(struct world *w) {
     struct queue_view v;
-    expect_ok(w, "queue", engine_queue(w->engine, span_str(QUEUES[EXPIRING]), &v));
+    world_expect_ok(w, "queue", engine_queue(w->engine, span_str(QUEUES[EXPIRING]), &v));
     if (v.ready != v.count[STATE_PENDING])
         world_fail(w, "K5: messages are still withheld");
     for (const struct item *i = machine.items; i < machine.items + machine.count; i++) {
         struct message_view m;
-        expect_ok(w, "read", engine_message(w->engine, span_str(QUEUES[i->kind]), i->id, &m));
+        world_expect_ok(w, "read", engine_message(w->engine, span_str(QUEUES[i->kind]), i->id, &m));
         if (MAX(m.created_at, m.updated_at) > w->now)
             world_fail(w, "K5: %s %" PRIu64 " is from the future", QUEUES[i->kind], i->id);
     }
@@ -317,24 +312,17 @@ static void wait_a_while(struct world *w) {
 }
 
 static void step(struct world *w) {
-    static const struct {
-        unsigned weight;
-        void (*run)(struct world *w);
-    } steps[] = {{70, add_item},   {60, wait_a_while}, {20, try_delivery},   {16, jump},
-                 {8, world_clean}, {8, world_verify},  {6, jump_and_return}, {4, restart},
-                 {3, heal},        {1, restore},       {1, release}};
-    unsigned total = 0;
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
-        total += steps[i].weight;
-    uint64_t choice = rng_below(&w->rng, (uint64_t)total * ACTIVE_STEP_SHARE);
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; choice -= steps[i++].weight) {
-        if (choice < steps[i].weight) {
-            steps[i].run(w);
-            world_commit_safely(w);
-            check_ledger(w);
-            return;
-        }
-    }
+    static const struct weighted_step steps[] = {
+        {70, add_item},   {60, wait_a_while}, {20, try_delivery},   {16, jump},
+        {8, world_clean}, {8, world_verify},  {6, jump_and_return}, {4, restart},
+        {3, heal},        {1, restore},       {1, release}};
+    const struct weighted_step *chosen =
+        world_choose_step(w, steps, sizeof steps / sizeof *steps, ACTIVE_STEP_SHARE);
+    if (chosen == NULL)
+        return;
+    chosen->run(w);
+    world_commit_safely(w);
+    check_ledger(w);
 }
 
 static void begin(struct world *w) {
@@ -349,9 +337,9 @@ static void begin(struct world *w) {
         if (kind == ORDERED)
             policy.order = rng_below(&w->rng, 2) ? ORDER_BATCH : ORDER_PARK;
         bool is_new;
-        expect_ok(w, "create",
-                  engine_queue_put(w->engine, w->now, span_str(QUEUES[kind]), &policy,
-                                   &(struct policy_texts){0}, &OPERATOR, &is_new));
+        world_expect_ok(w, "create",
+                        engine_queue_put(w->engine, w->now, span_str(QUEUES[kind]), &policy,
+                                         &(struct policy_texts){0}, &OPERATOR, &is_new));
     }
     world_commit_safely(w);
 }

@@ -48,12 +48,6 @@ static int pick(struct world *w, const int *values, size_t count) {
     return values[rng_below(&w->rng, count)];
 }
 
-static void expect_ok(struct world *w, const char *operation, enum err result) {
-    w->report->operations++;
-    if (result != OK)
-        world_fail(w, "%s: %s", operation, err_text(result));
-}
-
 /* -- producers and workers ------------------------------------------------------------------- */
 
 static void enqueue(struct world *w, unsigned key, bool has_priority, int64_t ttl_ms) {
@@ -67,7 +61,7 @@ static void enqueue(struct world *w, unsigned key, bool has_priority, int64_t tt
                                   .delay_ms = -1,
                                   .ttl_ms = ttl_ms};
     struct enqueued done;
-    expect_ok(w, "enqueue", engine_enqueue(w->engine, w->now, DELIVERY_QUEUE, &m, 1, &done));
+    world_expect_ok(w, "enqueue", engine_enqueue(w->engine, w->now, DELIVERY_QUEUE, &m, 1, &done));
     ledger.accepted++;
     ledger.jobs[ledger.count++] =
         (struct fleet_job){.id = done.id,
@@ -142,7 +136,7 @@ static size_t claim(struct world *w, struct fleet_worker *worker, uint64_t *ret_
     struct queue *q = w->watched;
     const bool is_omitted = w->now < worker->probe_at && worker->probe_epoch != 0 &&
                             worker->probe_epoch == engine_probe_epoch(w->engine, q, w->now);
-    expect_ok(w, "claim", engine_claim(w->engine, w->now, DELIVERY_QUEUE, &c, ret_ids, &n));
+    world_expect_ok(w, "claim", engine_claim(w->engine, w->now, DELIVERY_QUEUE, &c, ret_ids, &n));
     if (is_omitted && n > 0)
         world_fail(w, "%s got a message from a claim that the server would omit", worker->name);
     if (!is_omitted) {
@@ -192,8 +186,9 @@ static void settle(struct world *w, const struct fleet_job *job, enum settle_act
                                 .error_class = span_str("Timeout"),
                                 .error = span_str("the database did not answer")};
     enum err result;
-    expect_ok(w, "settle", engine_settle(w->engine, w->now, DELIVERY_QUEUE, &item, 1, &result));
-    expect_ok(w, "settle", result);
+    world_expect_ok(w, "settle",
+                    engine_settle(w->engine, w->now, DELIVERY_QUEUE, &item, 1, &result));
+    world_expect_ok(w, "settle", result);
 }
 
 static void finish_jobs(struct world *w) {
@@ -241,7 +236,7 @@ static void start(struct world *w, uint64_t end) {
     (void)end;
     engine_came_back(w->engine, w->now, 0);
     engine_follow_claims(w->engine, (struct holders){.query = query_holder});
-    expect_ok(w, "watch", engine_watch(w->engine, w->now, DELIVERY_QUEUE, &w->watched));
+    world_expect_ok(w, "watch", engine_watch(w->engine, w->now, DELIVERY_QUEUE, &w->watched));
     for (unsigned i = 0; i < fleet.size; i++)
         fleet.workers[i].probe_at = 0;
     for (size_t i = 0; i < ledger.count; i++)
@@ -273,8 +268,9 @@ static void put_policy(struct world *w, int outage_percent) {
                p.max_retries, p.deliveries_max, p.order, p.is_fair, p.breaker.probes);
     const struct policy_texts texts = {.extensions = span_str(extensions)};
     bool is_new;
-    expect_ok(w, "policy",
-              engine_queue_put(w->engine, w->now, DELIVERY_QUEUE, &p, &texts, &OPERATOR, &is_new));
+    world_expect_ok(
+        w, "policy",
+        engine_queue_put(w->engine, w->now, DELIVERY_QUEUE, &p, &texts, &OPERATOR, &is_new));
     ledger_observe(w, &ledger, p.breaker.is_on ? AFTER_TRAFFIC : AFTER_OPERATOR);
 }
 
@@ -302,7 +298,8 @@ static void change_policy(struct world *w) {
 
 static void resume(struct world *w) {
     world_note(w, "resumed");
-    expect_ok(w, "resume", engine_queue_pause(w->engine, w->now, DELIVERY_QUEUE, false, &OPERATOR));
+    world_expect_ok(w, "resume",
+                    engine_queue_pause(w->engine, w->now, DELIVERY_QUEUE, false, &OPERATOR));
     ledger_observe(w, &ledger, AFTER_OPERATOR);
 }
 
@@ -311,7 +308,8 @@ static void hurry(struct world *w) {
     if (ledger.count == 0 || job->is_in_flight)
         return;
     world_note(w, "hurried %" PRIu64, job->id);
-    expect_ok(w, "hurry", engine_hurry(w->engine, w->now, DELIVERY_QUEUE, job->id, &OPERATOR));
+    world_expect_ok(w, "hurry",
+                    engine_hurry(w->engine, w->now, DELIVERY_QUEUE, job->id, &OPERATOR));
     job->due_at = 0;
 }
 
@@ -319,8 +317,8 @@ static void purge(struct world *w) {
     struct purge p = {.scope = one_in(w, 2) ? PURGE_READY : PURGE_ALL};
     world_note(w, "purged");
     while (!p.is_over)
-        expect_ok(w, "purge",
-                  engine_queue_purge_some(w->engine, w->now, DELIVERY_QUEUE, &OPERATOR, &p));
+        world_expect_ok(w, "purge",
+                        engine_queue_purge_some(w->engine, w->now, DELIVERY_QUEUE, &OPERATOR, &p));
     ledger_observe(w, &ledger, w->control == CONTROL_PURGE_UNNOTICED ? AFTER_TRAFFIC : AFTER_PURGE);
 }
 
@@ -409,7 +407,7 @@ static bool is_running(struct span worker_name) {
 static void check_no_slowdown(struct world *w) {
     for (const int64_t until = w->now + CALM_MS;; advance(w)) {
         struct queue_view v;
-        expect_ok(w, "queue", engine_queue(w->engine, DELIVERY_QUEUE, &v));
+        world_expect_ok(w, "queue", engine_queue(w->engine, DELIVERY_QUEUE, &v));
         if (v.suspended > 0)
             world_fail(w, "D6: %" PRIu64 " messages are still suspended", v.suspended);
         if (v.slowdown.kind == SLOWDOWN_NONE)

@@ -405,10 +405,7 @@ static void spoil_message(struct world *w, const struct ledger_entry *m) {
 }
 
 static void step(struct world *w) {
-    static const struct {
-        unsigned weight;
-        void (*run)(struct world *w);
-    } steps[] = {
+    static const struct weighted_step steps[] = {
         {110, step_publish},   {200, step_claim},         {200, step_settle},
         {60, step_republish},  {40, step_replay_or_edit}, {30, step_redrive},
         {15, step_change_job}, {8, step_discard_letter},  {3, step_removal_job},
@@ -422,13 +419,11 @@ static void step(struct world *w) {
     FOR_ENTRIES(m, w->lifecycle->before) {
         spoil_message(w, m);
     }
-    uint64_t choice = dice(w, 1000);
-    size_t i = 0;
-    while (choice >= steps[i].weight)
-        choice -= steps[i++].weight;
+    const struct weighted_step *chosen =
+        world_choose_step(w, steps, sizeof steps / sizeof *steps, 1);
     const uint64_t end = log_end(w->log);
-    steps[i].run(w);
-    if (log_end(w->log) != end || steps[i].run == step_time)
+    chosen->run(w);
+    if (log_end(w->log) != end || chosen->run == step_time)
         lifecycle_audit(w);
     w->lifecycle->is_resend_step = false;
 }

@@ -193,10 +193,7 @@ static void step_check(struct world *w) {
 }
 
 void source_world_step(struct world *w) {
-    static const struct {
-        unsigned weight;
-        void (*run)(struct world *w);
-    } steps[] = {
+    static const struct weighted_step steps[] = {
         {20, step_produce},       {100, step_consume},  {20, step_broker_fault},
         {80, step_collect},       {300, step_send},     {50, step_observe},
         {130, step_pass_time},    {15, step_redrive},   {20, step_change_job},
@@ -208,11 +205,7 @@ void source_world_step(struct world *w) {
     room_in_time(w);
     if (!world_has_room(w))
         return;
-    uint64_t choice = dice(w, 1000);
-    size_t i = 0;
-    while (choice >= steps[i].weight)
-        choice -= steps[i++].weight;
-    steps[i].run(w);
+    world_choose_step(w, steps, sizeof steps / sizeof *steps, 1)->run(w);
     runner_follow_samples(w, false);
 }
 

@@ -324,10 +324,7 @@ static void step_check(struct world *w) {
 }
 
 void subscription_step(struct world *w) {
-    static const struct {
-        unsigned weight;
-        void (*run)(struct world *w);
-    } steps[] = {
+    static const struct weighted_step steps[] = {
         {100, step_publish}, {130, step_worker_claim}, {60, step_call},     {300, step_settle},
         {10, step_redrive},  {100, step_seek},         {20, step_snapshot}, {10, step_archives},
         {3, step_filter},    {3, step_push_policy},    {10, step_resume},   {80, step_time},
@@ -335,11 +332,7 @@ void subscription_step(struct world *w) {
     };
     if (!world_has_room(w))
         return;
-    uint64_t choice = rng_below(&w->rng, 1000);
-    size_t i = 0;
-    while (choice >= steps[i].weight)
-        choice -= steps[i++].weight;
-    steps[i].run(w);
+    world_choose_step(w, steps, sizeof steps / sizeof *steps, 1)->run(w);
 }
 
 /* With healthy workers and a healthy endpoint, every subscription drains. */

@@ -56,12 +56,6 @@ static unsigned random_below(struct world *w, unsigned n) {
     return (unsigned)rng_below(&w->rng, n);
 }
 
-static void expect_ok(struct world *w, const char *operation, enum err result) {
-    w->report->operations++;
-    if (result != OK)
-        world_fail(w, "%s: %s", operation, err_text(result));
-}
-
 /* -- content: each result is valid until the next call --------------------------------------- */
 
 static struct span uid_text(unsigned uid) {
@@ -211,8 +205,8 @@ static void enqueue(struct world *w) {
                                   .delay_ms = -1,
                                   .ttl_ms = -1};
     struct enqueued done;
-    expect_ok(w, "enqueue",
-              engine_enqueue(w->engine, w->now, span_str(QUEUES[queue]), &m, 1, &done));
+    world_expect_ok(w, "enqueue",
+                    engine_enqueue(w->engine, w->now, span_str(QUEUES[queue]), &m, 1, &done));
     add_item(w, done.id, queue, uid);
 }
 
@@ -221,7 +215,8 @@ static struct item *claim(struct world *w, enum queue_kind queue) {
     const struct claim one = {.count = 1, .bytes_max = SIZE_MAX};
     uint64_t id;
     size_t n;
-    expect_ok(w, "claim", engine_claim(w->engine, w->now, span_str(QUEUES[queue]), &one, &id, &n));
+    world_expect_ok(w, "claim",
+                    engine_claim(w->engine, w->now, span_str(QUEUES[queue]), &one, &id, &n));
     for (struct item *i = model.items; n > 0 && i < model.items + model.count; i++)
         if (i->id == id)
             return i;
@@ -233,9 +228,10 @@ static void settle(struct world *w, const struct item *i, struct settle item) {
     item.delay_ms = -1;
     enum err result;
     world_note(w, "settling %" PRIu64 " with action %d", i->id, item.action);
-    expect_ok(w, "settle",
-              engine_settle(w->engine, w->now, span_str(QUEUES[i->stored_in]), &item, 1, &result));
-    expect_ok(w, "settle", result);
+    world_expect_ok(
+        w, "settle",
+        engine_settle(w->engine, w->now, span_str(QUEUES[i->stored_in]), &item, 1, &result));
+    world_expect_ok(w, "settle", result);
 }
 
 static bool is_superseded_in(const struct item *i, enum queue_kind queue) {
@@ -282,9 +278,9 @@ static void cancel(struct world *w) {
     if (i == NULL)
         return;
     world_note(w, "cancelling %" PRIu64, i->id);
-    expect_ok(w, "cancel",
-              engine_cancel(w->engine, w->now, span_str(QUEUES[i->stored_in]), i->id, DISCARD_TEST,
-                            &OPERATOR));
+    world_expect_ok(w, "cancel",
+                    engine_cancel(w->engine, w->now, span_str(QUEUES[i->stored_in]), i->id,
+                                  DISCARD_TEST, &OPERATOR));
     i->outcome = STATE_DISCARDED;
 }
 
@@ -299,9 +295,9 @@ static void replay(struct world *w) {
     if (i == NULL)
         return;
     world_note(w, "replaying %" PRIu64, i->id);
-    expect_ok(w, "replay",
-              engine_replay(w->engine, w->now, span_str(QUEUES[i->stored_in]), i->id, true, false,
-                            &OPERATOR));
+    world_expect_ok(w, "replay",
+                    engine_replay(w->engine, w->now, span_str(QUEUES[i->stored_in]), i->id, true,
+                                  false, &OPERATOR));
     i->outcome = STATE_PENDING;
 }
 
@@ -318,9 +314,9 @@ static void edit(struct world *w) {
                                 .force = true};
     uint64_t id;
     world_note(w, "editing %" PRIu64, i->id);
-    expect_ok(w, "edit",
-              engine_edit(w->engine, w->now, span_str(QUEUES[i->stored_in]), i->id, &change,
-                          &OPERATOR, &id));
+    world_expect_ok(w, "edit",
+                    engine_edit(w->engine, w->now, span_str(QUEUES[i->stored_in]), i->id, &change,
+                                &OPERATOR, &id));
     add_item(w, id, i->home, uid);
     if (w->control == CONTROL_UID_DROPPED)
         uids_remove(&w->engine->st, id);
@@ -347,24 +343,17 @@ static void crash(struct world *w) {
 /* -- the world ------------------------------------------------------------------------------- */
 
 static void step(struct world *w) {
-    static const struct {
-        unsigned weight;
-        void (*run)(struct world *w);
-    } steps[] = {{60, enqueue}, {40, succeed},   {40, fail},        {10, cancel},      {30, replay},
-                 {20, edit},    {10, pass_time}, {20, world_clean}, {4, world_verify}, {2, crash}};
-    unsigned total = 0;
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
-        total += steps[i].weight;
-    unsigned choice = random_below(w, total * ACTIVE_STEP_SHARE);
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; choice -= steps[i++].weight) {
-        if (choice < steps[i].weight) {
-            steps[i].run(w);
-            if (!world_commit(w))
-                world_fail(w, "the disk is full");
-            check(w);
-            return;
-        }
-    }
+    static const struct weighted_step steps[] = {
+        {60, enqueue}, {40, succeed},   {40, fail},        {10, cancel},      {30, replay},
+        {20, edit},    {10, pass_time}, {20, world_clean}, {4, world_verify}, {2, crash}};
+    const struct weighted_step *chosen =
+        world_choose_step(w, steps, sizeof steps / sizeof *steps, ACTIVE_STEP_SHARE);
+    if (chosen == NULL)
+        return;
+    chosen->run(w);
+    if (!world_commit(w))
+        world_fail(w, "the disk is full");
+    check(w);
 }
 
 static void begin(struct world *w) {
@@ -377,9 +366,9 @@ static void begin(struct world *w) {
         const struct policy_texts texts = {.target =
                                                span_str(queue == WITH_DLQ ? QUEUES[DLQ] : "")};
         bool is_new;
-        expect_ok(w, "create",
-                  engine_queue_put(w->engine, w->now, span_str(QUEUES[queue]), &policy, &texts,
-                                   &OPERATOR, &is_new));
+        world_expect_ok(w, "create",
+                        engine_queue_put(w->engine, w->now, span_str(QUEUES[queue]), &policy,
+                                         &texts, &OPERATOR, &is_new));
     }
     world_commit_safely(w);
     start(w, 0);

@@ -46,6 +46,26 @@ void world_fail(struct world *w, const char *format, ...) {
     _exit(1);
 }
 
+void world_expect_ok(struct world *w, const char *operation, enum err result) {
+    w->report->operations++;
+    if (result != OK)
+        world_fail(w, "%s: %s", operation, err_text(result));
+}
+
+/* -- choosing a step ------------------------------------------------------------------------- */
+
+const struct weighted_step *world_choose_step(struct world *w, const struct weighted_step *steps,
+                                              size_t count, unsigned share) {
+    uint64_t total = 0;
+    for (size_t i = 0; i < count; i++)
+        total += steps[i].weight;
+    uint64_t choice = rng_below(&w->rng, total * share);
+    for (size_t i = 0; i < count; choice -= steps[i++].weight)
+        if (choice < steps[i].weight)
+            return &steps[i];
+    return NULL;
+}
+
 /* -- life ---------------------------------------------------------------------------------------------- */
 
 struct world *world_new(const struct world_kind *kind, uint64_t seed, enum control control,

@@ -228,6 +228,16 @@ void world_free(struct world *w);
 _Noreturn void world_fail(struct world *w, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void world_note(struct world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Counts an operation, which must have succeeded. */
+void world_expect_ok(struct world *w, const char *operation, enum err result);
+
+struct weighted_step {
+    unsigned weight;
+    void (*run)(struct world *w);
+};
+/* Chooses by weight in one of `share` calls on average, and returns NULL in the others. */
+const struct weighted_step *world_choose_step(struct world *w, const struct weighted_step *steps,
+                                              size_t count, unsigned share);
 
 /* Break the engine as the control says (controls.c): after an operation; for the time of a tick; for
  * that of a look at pages of letters; for that of a job over what waits; a replay: false when it is not to be spoilt. */
