@@ -5,6 +5,7 @@
 #include "cli/options.h"
 #include "cli/servers.h"
 #include "cli/settings.h"
+#include "cli/sleep.h"
 #include "cli/text.h"
 
 #include <assert.h>
@@ -12,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum {
     CONNECT_TIMEOUT_S = 10,
@@ -278,7 +278,7 @@ bool remote_select_server(const struct cli *cli) {
     buf_add_str(&r.path, "/healthz");
     for (long round = 1; !is_found && may_recover && clock_monotonic_us() < deadline_us; round++) {
         if (round > 1)
-            (void)nanosleep(&(struct timespec){.tv_nsec = PROBE_PAUSE_MS * 1000000L}, NULL);
+            sleep_ms(PROBE_PAUSE_MS);
         may_recover = false;
         for (unsigned i = 0; i < servers->count && !is_found; i++) {
             unsigned node = servers->current;

@@ -20,13 +20,14 @@ static void settle_one(struct call *c, enum settle_action action) {
         enum err e = engine_settle(call_engine(c), c->now, c->queue, &settle, 1, &result);
         if (e == OK)
             e = result;
-        if (e == OK)
+        if (e == OK) {
             call_show(c, c->id);
-        else if (e == ERR_TOO_LARGE)
-            reply_problem(&c->reply, problem_of(e).status, problem_of(e).title, "%s",
-                          problem_of_item(&settle, e).detail);
-        else
+        } else if (e == ERR_TOO_LARGE) {
+            const struct problem p = problem_of_item(&settle, e);
+            reply_problem(&c->reply, p.status, p.title, "%s", p.detail);
+        } else {
             call_refuse_verb(c, e);
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "cli/sleep.h"
 
 #include <ctype.h>
 #include <fcntl.h>
@@ -15,7 +16,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -49,12 +49,6 @@ struct follower {
     bool needs_copy;   /* the tail cannot continue */
     bool is_following; /* the last round succeeded */
 };
-
-static void sleep_ms(int64_t ms) {
-    const struct timespec duration = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
-    if (ms > 0)
-        (void)nanosleep(&duration, NULL);
-}
 
 /* The server's clock may have been set back. */
 static bool is_period_over(int64_t since, int64_t now) {

@@ -4,10 +4,10 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
+#include "cli/sleep.h"
 #include "model/triage.h"
 
 #include <stdio.h>
-#include <time.h>
 
 enum { FOLLOW_MS = 1000, FOLLOW_FIRST = 10 }; /* how often to look; entries before the first look */
 
@@ -135,8 +135,6 @@ static int print_newest(struct remote *r, struct listing *l, struct out *o) {
 }
 
 static int follow(struct remote *r, struct listing *l, bool from_start) {
-    const struct timespec pause = {.tv_sec = FOLLOW_MS / 1000,
-                                   .tv_nsec = FOLLOW_MS % 1000 * 1000000L};
     struct out o;
     out_begin(&o, r->cli, true, OUT_COLUMNS(columns));
     int code = from_start ? -1 : print_newest(r, l, &o);
@@ -144,7 +142,7 @@ static int follow(struct remote *r, struct listing *l, bool from_start) {
         size_t n;
         code = list_page(r, l, LIMIT_BATCH, &o, &n);
         if (code < 0 && l->is_last)
-            (void)nanosleep(&pause, NULL);
+            sleep_ms(FOLLOW_MS);
     }
     return out_finish(&o, code);
 }

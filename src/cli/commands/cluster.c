@@ -9,9 +9,9 @@
 
 #include "base/clock.h"
 #include "base/json_member.h"
+#include "cli/sleep.h"
 
 #include <string.h>
-#include <time.h>
 
 enum {
     LEAD_MS = 30000, /* until another node must lead */
@@ -95,11 +95,10 @@ static int show(struct remote *r) {
 
 /* Until the lead has changed. Meanwhile a server may be gone, refuse, or not know who leads. */
 static int wait_for(struct remote *r, const char *node, int64_t epoch) {
-    const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
     int64_t end_us = clock_monotonic_us() + LEAD_MS * INT64_C(1000);
     while (clock_monotonic_us() < end_us) {
         int64_t left_s = (end_us - clock_monotonic_us()) / 1000000 + 1;
-        (void)nanosleep(&pause, NULL);
+        sleep_ms(LOOK_MS);
         begin(r, "/cluster");
         remote_run(r, "GET", left_s < r->cli->timeout_s ? left_s - r->cli->timeout_s : 0);
         struct span leader = reply_text(r->reply, "leader");

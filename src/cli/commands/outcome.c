@@ -4,9 +4,9 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/shared/uid.h"
+#include "cli/sleep.h"
 
 #include <sys/param.h>
-#include <time.h>
 
 enum { RETRY_MS = 500 };
 
@@ -43,7 +43,7 @@ static int fetch(struct remote *r, const char *queue, const char *uid) {
         if (left_ms <= 0 || !(is_unfinished || is_unavailable(r)))
             return remote_check(r, queue);
         if (is_unavailable(r))
-            (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
+            sleep_ms(RETRY_MS);
     }
 }
 

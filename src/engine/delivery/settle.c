@@ -37,20 +37,21 @@ static bool has_result(const struct settle *item) {
     return item->result.kind != RESULT_NONE;
 }
 
-/* Its uid would otherwise report this success once the newer message is removed, although that may be the job's failed retry. */
-static bool is_superseded(const struct engine *e, const struct slot *s) {
-    return e->st.uids.by_id.count > 0 && uid_is_superseded(&e->st, s->id);
+static struct job_result result_to_store(const struct engine *e, const struct slot *s,
+                                         const struct settle *item) {
+    if (has_result(item))
+        return result_fit(e, item->result);
+    /* Its uid would otherwise report this success once the newer message is removed, although that may be the job's failed retry. */
+    const bool is_superseded = e->st.uids.by_id.count > 0 && uid_is_superseded(&e->st, s->id);
+    return (struct job_result){.kind = is_superseded ? RESULT_SUPERSEDED : RESULT_NONE};
 }
 
 static void emit_success(struct engine *e, const struct slot *s, int64_t now,
-                         const struct settle *item) {
+                         const struct settle *item, struct job_result result) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
     if (records_detail(e, s, item))
         r.event.detail = span_cut_utf8(item->detail, LIMIT_ERROR_CLASS);
-    if (has_result(item))
-        r.event.result = result_fit(e, item->result);
-    else if (is_superseded(e, s))
-        r.event.result.kind = RESULT_SUPERSEDED;
+    r.event.result = result;
     const bool has_copy =
         s->is_resent && (s->has_successor || slot_letter(&e->st, s)->has_doubtful_copy ||
                          republish_is_with_relay(e, s));
@@ -72,12 +73,12 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
         end = delivery_end_of(e, s, now, DELIVERY_SUCCEEDED);
     if (!has_failed && s->deliveries > 1)
         retrying_note_success(e, s, now);
-    if (!has_result(item) && !records_detail(e, s, item) && !is_superseded(e, s) &&
-        slot_has_no_story(&e->st, s))
+    const struct job_result result = result_to_store(e, s, item);
+    if (result.kind == RESULT_NONE && !records_detail(e, s, item) && slot_has_no_story(&e->st, s))
         emit_run(e, s->id,
                  &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});
     else
-        emit_success(e, s, now, item);
+        emit_success(e, s, now, item, result);
     if (is_noted)
         controller_note_end(e, q, &end);
 }
