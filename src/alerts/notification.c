@@ -3,6 +3,7 @@
 #include "alerts/digest.h"
 #include "base/json_member.h"
 #include "base/logging.h"
+#include "engine/alert_state.h"
 
 #include <inttypes.h>
 
@@ -47,12 +48,13 @@ static uint64_t enqueue(struct notifier *n, const struct alert *alert, struct al
 
 /* -- due and sent ---------------------------------------------------------------------------- */
 
-/* `sent_at` is 0 before the first notification. */
+/* `sent_at` is 0 before the first notification. One from before a restore may have been resolved after the backup. */
 static enum notification_state delivery_state(const struct notifier *n,
                                               const struct notification_kind *kind, size_t i,
                                               int64_t sent_at, uint64_t message_id) {
     const bool is_due = sent_at == 0 || (n->now < sent_at && !kind->ignores_clock_reset) ||
                         n->now - sent_at >= n->watch->alerts->items[i].repeat_ms ||
+                        engine_predates_restore(n->all.engine, n->now, sent_at) ||
                         alerts_post_is_lost(n->all.engine, message_id, sent_at, n->now);
     return is_due ? NOTIFICATION_DUE : NOTIFICATION_SENT;
 }

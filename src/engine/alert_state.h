@@ -33,3 +33,6 @@ uint64_t engine_muted_deaths(const struct engine *e, struct span queue);
 uint64_t engine_adopted_letters(const struct engine *e, struct span queue);
 /* The time of death of the queue's oldest letter whose cause is not muted, or 0. */
 int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue);
+
+/* True if the data was restored from a backup that is newer than `at`, until `nixie clock release`. */
+bool engine_predates_restore(const struct engine *e, int64_t now, int64_t at);

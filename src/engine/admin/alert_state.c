@@ -152,3 +152,8 @@ int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue) {
     }
     return oldest != TIME_NEVER ? oldest : 0;
 }
+
+bool engine_predates_restore(const struct engine *e, int64_t now, int64_t at) {
+    const int64_t restored_before = e->st.identity.clock.restored_before;
+    return at < restored_before && restored_before <= now;
+}

@@ -4,8 +4,9 @@ import json
 import pytest
 
 from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver
+from lib.client import Client
 from lib.server import run
-from lib.storage import server_env
+from lib.storage import backup, restore, server_env
 from lib.webhooks import Endpoint, reload
 
 OBJECTIVES = {"objectives": {"dead_share": 0}}
@@ -199,6 +200,29 @@ def test_a_move_from_the_older_settings_orphans_no_incident(serve, config, pager
         assert after == []
     else:
         assert sorted(action for action, _ in after) == ["resolve", "trigger"] and ("resolve", queue_key) in after
+
+
+def test_a_restored_server_pages_once_more_for_an_incident_that_was_resolved_after_its_backup(serve, start, config, pager, tmp_path):
+    line = serve(text=f"pager = {pagerduty(pager)}\n")
+    put(line, "orders")
+    kill_messages(line, "orders")
+    backup(line.server, tmp_path / "copy")
+    assert line.client.post("/queues/orders/purge", {"confirm": "orders"}).status == 202
+    line.wait(1, 60, 60)
+    line.await_delivery()
+    trigger, resolution = events(pager)
+    assert resolution == ("resolve", trigger[1])
+    line.server.stop()
+
+    restore(tmp_path / "copy", tmp_path / "restored")
+    line.server = start("--config", config, data=tmp_path / "restored")
+    line.client = Client(line.server)
+    line.wait(1, 10)
+    line.await_delivery()
+    line.restart()
+    line.wait(10)
+    line.await_delivery()
+    assert events(pager) == [trigger, resolution, trigger]
 
 
 def test_the_command_shows_the_receivers_of_a_queue(serve):
