@@ -65,6 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
         (void)celery_eta(text_before(input, "\n"));
+        (void)dramatiq_options_read(text_after(input, "\n"));
         (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
         (void)task_limit_is_set(TASK_ANY_LIMIT, text_before(input, "\n"), text_after(input, "\n"));

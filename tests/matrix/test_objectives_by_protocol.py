@@ -1,6 +1,7 @@
 """Objectives and refused producers, through each protocol."""
 import base64
 import json
+from datetime import datetime
 
 import pika
 import pytest
@@ -91,3 +92,41 @@ def test_a_celery_task_is_due_at_its_eta_over_sqs(start, encode):
     assert health(node, "tasks")["state"] == "healthy"
     node.advance(360)
     assert health(node, "tasks")["reason"].startswith("a message has been due for 1m00s")
+
+
+def dramatiq_message(number=1, **options):
+    return json.dumps({"queue_name": "default", "actor_name": "bill", "args": [], "options": options, "message_id": str(number)})
+
+
+def epoch_ms(seconds):
+    return int(datetime.fromisoformat(at(seconds) + "+00:00").timestamp() * 1000)
+
+
+@pytest.mark.parametrize("options, state", [({}, "healthy"), ({"retries": 8}, "stalled")], ids=["delay", "retry"])
+def test_a_delayed_dramatiq_message_is_due_at_its_eta_unless_it_is_a_retry(start, options, state):
+    node = Node(start(amqp="127.0.0.1:0"))
+    node.call("PUT", "/queues/default.DQ", {"objectives": {"finish_seconds": 60}})
+    node.adapter(Amqp).send("default.DQ", dramatiq_message(eta=epoch_ms(600), **options))
+    assert node.adapter(Amqp).receive("default.DQ")
+    node.advance(300)
+    assert health(node, "default.DQ")["state"] == state
+    node.advance(360)
+    assert health(node, "default.DQ")["state"] == "stalled"
+
+
+@pytest.mark.parametrize("failures, state", [(1, "healthy"), (2, "healthy"), (9, "failing")])
+def test_dramatiqs_retries_make_a_queue_fail_unless_they_succeed(start, failures, state):
+    node = Node(start(amqp="127.0.0.1:0"))
+    for queue in "default", "default.DQ":
+        node.call("PUT", f"/queues/{queue}", {"protect": True})
+    amqp = node.adapter(Amqp)
+    for number in range(20):
+        for retries in range(min(failures, 2) + 1):
+            amqp.send("default", dramatiq_message(number, **({"retries": retries} if retries else {})))
+            delivery_tag = amqp.channel.basic_get("default")[0].delivery_tag
+            if retries < failures:
+                amqp.send("default.DQ", dramatiq_message(number, retries=retries + 1, eta=epoch_ms(600)))
+            amqp.channel.basic_ack(delivery_tag)
+        amqp.wait_until_processed()
+        node.advance(5)
+    assert health(node, "default")["state"] == state

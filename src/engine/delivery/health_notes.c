@@ -19,6 +19,8 @@
 
 #include <sys/param.h>
 
+#define DRAMATIQ_DELAY_SUFFIX ".DQ"
+
 static struct health_moment moment_of(const struct queue *q, int64_t now) {
     return (struct health_moment){now, q->retrying, q->suspended, &q->effective.objectives};
 }
@@ -29,17 +31,32 @@ void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, 
                                  (uint32_t)count);
 }
 
-void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wrapped) {
+static int64_t read_celery_eta(struct engine *e, const struct slot *s, bool may_be_wrapped) {
     enum { CELERY_HEAD_BYTES_MIN = 384 }; /* a smaller record is not read */
     const size_t other_bytes = may_be_wrapped ? 0 : (size_t)s->payload_bytes;
-    if (queue_at(&e->st, s->queue)->effective.objectives.finish_ms == 0 ||
-        slot_content_bytes(s) < other_bytes + CELERY_HEAD_BYTES_MIN)
-        return;
+    if (slot_content_bytes(s) < other_bytes + CELERY_HEAD_BYTES_MIN)
+        return 0;
     struct record_message m;
     read_message_head(e, s, &e->message, &m);
-    int64_t eta = celery_eta(message_headers(e, &m));
-    if (eta == 0 && may_be_wrapped && m.payload.p != NULL)
-        eta = celery_wrapped_eta(m.payload);
+    const int64_t eta = celery_eta(message_headers(e, &m));
+    return eta == 0 && may_be_wrapped && m.payload.p != NULL ? celery_wrapped_eta(m.payload) : eta;
+}
+
+/* The backoff of a retry is no delay, because its task is already due. */
+static int64_t read_dramatiq_eta(struct engine *e, const struct slot *s) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const struct dramatiq_options options = dramatiq_options_read(m.payload);
+    return options.retries == 0 ? options.eta : 0;
+}
+
+void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wrapped) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (q->effective.objectives.finish_ms == 0)
+        return;
+    int64_t eta = read_celery_eta(e, s, may_be_wrapped);
+    if (eta == 0 && span_ends_with(queue_name(q), DRAMATIQ_DELAY_SUFFIX))
+        eta = read_dramatiq_eta(e, s);
     if (eta > 0)
         slot_postpone_due_at(&e->st, s, eta);
 }
@@ -65,10 +82,13 @@ void health_note_publish(struct engine *e, struct queue *q, int64_t now,
         retry_copies_note_publish(e, now, publisher, q, m);
 }
 
-/* The failures that a retry's headers count. */
-static uint32_t failures_of_copy(struct engine *e, const struct slot *s) {
+/* The failures that a retry counts in its headers, or in a payload of at most `payload_max` bytes. */
+static uint32_t failures_of_copy(struct engine *e, const struct slot *s, size_t payload_max) {
     struct record_message m;
-    read_message_but(e, s, 0, &e->keys, &m);
+    read_message_but(e, s, payload_max, &e->keys, &m);
+    const uint32_t in_payload = dramatiq_options_read(m.payload).retries;
+    if (in_payload > 0)
+        return in_payload;
     const struct message_new copy = {.headers = m.headers, .payload = span_str("")};
     if (!attempt_may_be_retry(&copy))
         return 0;
@@ -81,8 +101,8 @@ static uint32_t failure_number(const struct engine *e, const struct slot *s) {
     return MAX(tries_of(&e->st, s), slot_extra(&e->st, s)->first_failed_at != 0 ? 2U : 1U);
 }
 
-void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
-                         enum failure_kind kind) {
+static void note_failure(struct engine *e, const struct slot *s, int64_t now,
+                         enum failure_kind kind, size_t payload_max) {
     if (s->is_resent)
         return;
     struct queue *q = queue_at(&e->st, s->queue);
@@ -94,7 +114,7 @@ void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
                                .has_backlog = q->ready > 0,
                                .is_ordered = slot_is_ordered(&e->st, s),
                                .worker = holder_identity(&e->st, s)};
-    const uint32_t earlier = kind == FAILURE_REJECTION ? failures_of_copy(e, s) : 0;
+    const uint32_t earlier = kind == FAILURE_REJECTION ? failures_of_copy(e, s, payload_max) : 0;
     if (earlier >= f.number) {
         f.number = earlier + 1;
         g->copy_failed_at = now;
@@ -105,6 +125,12 @@ void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
         const struct slowdown slowdown = slowdown_of(q);
         evidence_note_slowdown(&g->health, now, &slowdown);
     }
+}
+
+/* Reading the payload would slow a storm of rejections. */
+void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
+                         enum failure_kind kind) {
+    note_failure(e, s, now, kind, 0);
 }
 
 void health_note_pushback(struct engine *e, const struct slot *s, int64_t now) {
@@ -151,7 +177,7 @@ static bool note_reported_error(struct engine *e, const struct slot *s, int64_t 
     struct guard *g = guard_of(queue_at(&e->st, s->queue));
     if (take_one(&g->unacked_parked))
         return true;
-    const uint32_t failures = MAX(failure_number(e, s), failures_of_copy(e, s) + 1);
+    const uint32_t failures = MAX(failure_number(e, s), failures_of_copy(e, s, 0) + 1);
     /* Celery's retry has counted the failure, but without the worker, which matters for a first one. */
     if (!take_one(&g->unacked_retries) || failures == 1)
         health_note_failure(e, s, now, FAILURE_REJECTION);
@@ -172,15 +198,15 @@ void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool i
         struct record_message m;
         read_message_head(e, s, &e->message, &m);
         if (!task_is_timer(message_headers(e, &m), m.payload))
-            health_note_failure(e, s, now, FAILURE_REJECTION);
+            note_failure(e, s, now, FAILURE_REJECTION, LIMIT_PAYLOAD_AT_ONCE);
         return;
     }
     if (take_one(&g->unacked_retries))
         return;
     uint32_t failures = s->deliveries > 1 && !s->is_resent ? failure_number(e, s) - 1 : 0;
-    /* Headers are read only while republished retries are failing. */
+    /* The message is read only while republished retries are failing. */
     if (g->copy_failed_at != 0 && now - g->copy_failed_at < HEALTH_WINDOW_MS)
-        failures += failures_of_copy(e, s);
+        failures += failures_of_copy(e, s, LIMIT_PAYLOAD_AT_ONCE);
     objectives_note_success(q, now, s->is_resent);
     if (g->health.has_unproven_suspect) {
         const struct worker_identity worker = holder_identity(&e->st, s);

@@ -5,6 +5,7 @@
 #include "model/xsd.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 struct task {
     struct layers content;
@@ -73,6 +74,23 @@ int64_t celery_wrapped_eta(struct span payload) {
         member_text(t.headers, "task").n > 0 && xsd_time_parse(member_text(t.headers, "eta"), &at);
     task_release(&t);
     return has_eta ? at : 0;
+}
+
+/* Only the queue's name precedes the actor's. */
+struct dramatiq_options dramatiq_options_read(struct span payload) {
+    enum { PREFIX_BYTES = 512 };
+    static const char name[] = "\"actor_name\"";
+    if (payload.p == NULL ||
+        memmem(payload.p, MIN(payload.n, PREFIX_BYTES), name, sizeof name - 1) == NULL)
+        return (struct dramatiq_options){0};
+    struct json *body = json_parse_container(payload);
+    const struct json *options = json_get(body, "actor_name") ? json_get(body, "options") : NULL;
+    const int64_t retries = member_integer(options, "retries", 0),
+                  eta = member_integer(options, "eta", 0);
+    json_free(body);
+    return (struct dramatiq_options){
+        .retries = retries > 0 && retries <= UINT16_MAX ? (uint32_t)retries : 0,
+        .eta = MAX(eta, 0)};
 }
 
 /* If the step is itself a chord, its callback is the member of an outer one. */

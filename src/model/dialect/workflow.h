@@ -14,6 +14,14 @@ int64_t celery_eta(struct span headers);
 /* The same for a broker without headers, where they are in a wrapper around the payload. Fast for other payloads. */
 int64_t celery_wrapped_eta(struct span payload);
 
+/* Dramatiq keeps these in the payload. Both are 0 for other messages. */
+struct dramatiq_options {
+    uint32_t retries;
+    int64_t eta; /* a worker holds the message in the delay queue until then */
+};
+/* Fast for other payloads. */
+struct dramatiq_options dramatiq_options_read(struct span payload);
+
 enum celery_kind {
     CELERY_NONE,
     CELERY_TASK,
