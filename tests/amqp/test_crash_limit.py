@@ -109,3 +109,19 @@ def test_a_message_that_is_requeued_without_end_does_not_stay_isolated(broker, t
     channel.basic_reject(tag, requeue=True)
     assert len(take_all(channel, tasks.name)) == 2
     channel.connection.close()
+
+
+@pytest.mark.parametrize("payload, headers, retry_count", [
+    ('{"actor_name": "remind", "options": {"eta": 32472144000000}}', {}, 0),
+    ("[]", {"task": "remind", "eta": "2999-01-01T00:00:00+00:00"}, 0),
+    ('{"actor_name": "remind", "options": {"eta": 1000}}', {}, 1)], ids=["dramatiq", "celery", "due"])
+def test_a_channel_error_uses_no_attempt_of_a_task_that_is_not_due(broker, tasks, payload, headers, retry_count):
+    tasks.put(retry_rejected=True)
+    tasks.enqueue(payload, headers=headers)
+    channel = open_channel(broker, has_limit=False)
+    assert take_all(channel, tasks.name)
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker):  # like an acknowledgement timeout
+        channel.queue_declare(tasks.name + ".missing", passive=True)
+    eventually(lambda: tasks.counts()["processing"] == 0)
+    assert [message["retry_count"] for message in tasks.all()] == [retry_count]
+    channel.connection.close()

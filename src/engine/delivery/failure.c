@@ -340,11 +340,16 @@ static bool blame_lost_worker(struct engine *e, const struct slot *s, struct rec
     return true;
 }
 
-/* When a Celery task is due, or 0. */
+/* When a task of Celery or Dramatiq is due, or 0. */
 static int64_t read_eta(struct engine *e, const struct slot *s) {
     struct record_message m;
     read_message_head(e, s, &e->message, &m);
-    return celery_eta(message_headers(e, &m));
+    const int64_t eta = celery_eta(message_headers(e, &m));
+    return eta != 0 ? eta : dramatiq_options_read(m.payload).eta;
+}
+
+bool task_is_scheduled(struct engine *e, const struct slot *s, int64_t now) {
+    return read_eta(e, s) > now;
 }
 
 /* Celery holds a scheduled task until it is due. Such a task has not caused a crash, and would keep the next worker from becoming idle
@@ -378,7 +383,7 @@ static void note_return(struct engine *e, const struct slot *s, enum tried tried
     const bool is_plain_requeue =
         is_alone && !slot_extra(&e->st, s)->is_alone && !(holder_flags(&e->st, s) & HOLDER_IS_LOST);
     if (tried == WAS_BUFFERED || is_plain_requeue || !returns_are_counted(e, s) ||
-        read_eta(e, s) > now)
+        task_is_scheduled(e, s, now))
         return;
     const struct return_verdict v =
         returns_note(e, s, now, is_alone ? RETURN_ALONE : RETURN_IN_GROUP);

@@ -26,6 +26,8 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
 
 /* A consumer requeues a message in processing, or rejects it for good. */
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
+/* True for a task that its framework's worker holds until a later time, without running it. */
+bool task_is_scheduled(struct engine *e, const struct slot *s, int64_t now);
 void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 /* Replaces both in a queue with `retry_rejected`. */
 void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct settle *item,

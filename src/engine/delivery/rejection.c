@@ -84,7 +84,21 @@ static bool has_retry_route(struct engine *e, const struct slot *s, int64_t now)
     return returns;
 }
 
+/* A worker holds a scheduled task through every acknowledgement timeout, which would use up its attempts before it is due. */
+static bool is_lost_before_due(struct engine *e, const struct slot *s, int64_t now,
+                               const struct settle *item) {
+    return item->action == SETTLE_RETURN && item->requeue == REQUEUE_LOST &&
+           (item->tried == WAS_TRIED || item->tried == MAY_BE_POISON) &&
+           retries_rejected(e, s, item) && task_is_scheduled(e, s, now);
+}
+
 void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    if (is_lost_before_due(e, s, now, item)) {
+        struct settle unstarted = *item;
+        unstarted.tried = WAS_BUFFERED;
+        return_message(e, s, now, &unstarted);
+        return;
+    }
     const bool is_failure =
         retries_rejected(e, s, item) && item->tried == WAS_TRIED &&
         !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
