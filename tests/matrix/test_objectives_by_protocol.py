@@ -130,3 +130,19 @@ def test_dramatiqs_retries_make_a_queue_fail_unless_they_succeed(start, failures
         amqp.wait_until_processed()
         node.advance(5)
     assert health(node, "default")["state"] == state
+
+
+@pytest.mark.parametrize("auto_delete, arguments, has_consumer, state", [
+    (True, {"x-expires": 86400000}, False, "healthy"),  # Celery's backend rpc://
+    (True, {"x-expires": 86400000}, True, "stalled"),
+    (False, {"x-expires": 86400000}, False, "stalled"),
+    (True, {}, False, "stalled")])
+def test_replies_that_nobody_reads_are_not_late(start, auto_delete, arguments, has_consumer, state):
+    node = Node(start("--default.objectives.finish_seconds", "1h", amqp="127.0.0.1:0"))
+    amqp = node.adapter(Amqp)
+    amqp.channel.queue_declare("replies", durable=True, auto_delete=auto_delete, arguments=arguments)
+    amqp.send("replies", "result")
+    if has_consumer:
+        assert amqp.receive("replies")
+    node.advance(3700)
+    assert health(node, "replies")["state"] == state

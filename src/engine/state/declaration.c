@@ -105,6 +105,7 @@ static struct queue_settings compile_amqp(const struct record_queue_amqp *a,
                                           struct effective_policy *p) {
     const struct queue_declare d = {.durable = a->durable,
                                     .exclusive = a->exclusive,
+                                    .auto_delete = a->auto_delete,
                                     .type = a->type,
                                     .settings = a->settings,
                                     .arguments = a->arguments};

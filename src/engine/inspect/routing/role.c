@@ -78,6 +78,8 @@ struct role_verdict queue_role_of(const struct engine_state *st, const struct qu
         return VERDICT(QUEUE_ROLE_DEAD_LETTERS, "a dead-letter target");
     if (q->ledger.accepted == 0 && q->ledger.moved_in > 0)
         return VERDICT(QUEUE_ROLE_UNKNOWN, "no senders or consumers");
+    if (p->holds_replies)
+        return VERDICT(QUEUE_ROLE_UNKNOWN, "temporary, and never consumed");
     return VERDICT(QUEUE_ROLE_WORK, "the default");
 #undef VERDICT
 }
