@@ -93,6 +93,16 @@ def test_text_is_stored_as_it_is_and_other_values_as_json(work, connect, queue):
     assert NOT_STORED not in worker.output.read_text()
 
 
+@pytest.mark.parametrize("language", ["java"])
+def test_a_returned_future_decides_the_outcome(work, connect, queue):
+    producer = connect()
+    enqueue_all(producer, queue, ["return future done", "return future fail"])
+    work(results=True)
+    done, failed = (outcome(producer, queue, uid, wait=PATIENCE) for uid in "01")
+    assert (failed["state"], failed.get("error")) == ("dead", "card declined")
+    assert (done["state"], done.get("result")) == ("succeeded", "done")
+
+
 def test_a_worker_without_the_option_stores_nothing(work, connect, queue):
     producer, payloads = connect(), ["return json 1", f"return size {LIMIT + 1}", "return cycle"]
     enqueue_all(producer, queue, payloads)

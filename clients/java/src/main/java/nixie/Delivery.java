@@ -85,7 +85,8 @@ final class Delivery {
         ObjectNode outcome = action("release");
         try {
             ObjectNode success = action("succeed"); // so that a lack of memory afterwards is not taken for a failure
-            Handler next = session.handler != null ? session.handler : message -> result = session.resultHandler.handle(message);
+            Handler next = session.handler != null ? session.handler
+                    : message -> result = Results.await(session.resultHandler.handle(message));
             session.middleware.handle(new Message(claimed, session.codec), next);
             outcome = success;
             if (result != null) {

@@ -6,12 +6,23 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 
 /** The result that a success can carry. Whatever goes wrong with a result, the success is still reported. */
 final class Results {
     private static final int MAX_BYTES = 64 * 1024;
 
     private Results() {}
+
+    /** Returns the value of a future, whose work is part of the attempt, and any other value unchanged. */
+    static Object await(Object value) throws ExecutionException, InterruptedException {
+        if (value instanceof CompletionStage<?> stage) {
+            return stage.toCompletableFuture().get();
+        }
+        return value instanceof Future<?> future ? future.get() : value;
+    }
 
     /** Adds a handler's return value to its success. It throws nothing. */
     static void add(Delivery delivery, ObjectNode success, Codec codec, Object value) {
