@@ -41,12 +41,11 @@ def read_by_id(transport: Transport, number: int) -> Document | None:
 
 def cancel_by_id(transport: Transport, queue: str, number: int) -> bool:
     try:
-        transport.request("DELETE", queue_path(queue, f"messages/{number}"), b"", expect="id")
+        return _uids.cancel_at(transport, queue_path(queue, f"messages/{number}"))
     except ApiError as error:
-        if error.status not in (404, 409) or not error._is_from_nixie:
+        if error.status != 404 or not error._is_from_nixie:
             raise
-        return "is discarded" in error.detail  # as in a retry after a lost reply
-    return True
+        return False
 
 
 def read_by_uuid(transport: Transport, uuid: str) -> Document | None:

@@ -75,9 +75,14 @@ def read(transport: Transport, queue: str, uid: str, wait_seconds: float = 0) ->
 
 
 def cancel(transport: Transport, queue: str, uid: str) -> bool:
+    with _raising_not_found():
+        return cancel_at(transport, uid_path(queue, uid))
+
+
+def cancel_at(transport: Transport, path: str) -> bool:
+    """Returns whether the message at the path of a uid or an ID is now discarded."""
     try:
-        with _raising_not_found():
-            transport.request("DELETE", uid_path(queue, uid), b"", expect="id")
+        transport.request("DELETE", path, b"", expect="id")
     except ApiError as error:
         if error.status != 409 or not error._is_from_nixie or lacks_index(error):
             raise
