@@ -276,4 +276,4 @@ def test_an_unread_row_is_ready_and_only_its_own_transaction_cancels_it(connecte
 
 
 def test_results_under_the_fixture(outbox_project):
-    assert " 43 passed" in outbox_project.run_cases("result_cases.py", with_transaction_cases=False)
+    assert " 47 passed" in outbox_project.run_cases("result_cases.py", with_transaction_cases=False)

@@ -20,7 +20,7 @@ def test_results_under_the_fixture(project, option):
     project.append("store/tasks.py", TRANSACTION_TASKS)
     if option == "outbox":
         project.use_outbox()
-    assert " 43 passed" in project.run_cases("result_cases.py", with_transaction_cases=False)
+    assert " 47 passed" in project.run_cases("result_cases.py", with_transaction_cases=False)
 
 
 def test_the_token_of_the_guide_runs_its_example_and_track_alone_reads_the_results(project):

@@ -180,7 +180,8 @@ class NixieBackend(BaseTaskBackend):
             task_enqueued.send_robust(type(self), task_result=result)
 
         if _commit.is_in_transaction(connection):
-            _commit.send_on_commit(connection, result.id, message | {"queue": queue}, announce, lambda _error: None)
+            _commit.send_on_commit(connection, result.id, message | {"queue": queue}, announce, lambda _error: None,
+                                   undo=functools.partial(_outbox.delete, connection.alias, result.id))
         else:
             announce()
         return result

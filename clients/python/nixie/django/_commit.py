@@ -22,6 +22,7 @@ RETRIED_FAILURES_MAX = 2  # sends in a row; further ones get a single attempt, s
 
 Send = Callable[[bool], None]  # the argument allows retries
 LogUnsent = Callable[[BaseException], None]
+Undo = Callable[[], None]  # removes what the transaction has written for the task
 
 _connections: weakref.WeakSet[Any] = weakref.WeakSet()  # those on which a task has waited
 
@@ -41,13 +42,12 @@ class _EarlierSavepoints(set[str]):
 class _Callback:
     """Sends at most once to each server. A task from `setUpTestData` outlives the temporary server of one test."""
 
-    def __init__(self, task_id: str, message: Document, send: Send, log_unsent: LogUnsent, connection: Any) -> None:
+    def __init__(self, task_id: str, message: Document, send: Send, log_unsent: LogUnsent, undo: Undo, connection: Any) -> None:
         self.task_id, self.message = task_id, message
         self.is_cancelled = False
-        self.before_commit: Callable[[], None] | None = None
         self.application_block = next((block for block in connection.atomic_blocks if not block._from_testcase), None)  # the outermost
         self.is_manual = not (connection.in_atomic_block and connection.commit_on_exit)
-        self._send, self._log_unsent = send, log_unsent
+        self._send, self._log_unsent, self._undo = send, log_unsent, undo
         self._previous = next((entry[1] for entry in reversed(connection.run_on_commit) if isinstance(entry[1], _Callback)), None)
         self._failures_in_a_row: int = 0
         self._servers: list[Transport | None] = []
@@ -68,6 +68,10 @@ class _Callback:
             self._failures_in_a_row = 0
             self._servers.append(Transport.replacement)
 
+    def cancel(self) -> None:
+        self._undo()
+        self.is_cancelled = True
+
     def give_up(self, error: BaseException) -> None:
         if not self.has_run() and not self.is_cancelled:
             self._servers.append(Transport.replacement)
@@ -80,11 +84,12 @@ def is_in_transaction(connection: Any) -> bool:
     return bool(connection.in_atomic_block or not autocommit)
 
 
-def send_on_commit(connection: Any, task_id: str, message: Document, send: Send, log_unsent: LogUnsent) -> None:
+def send_on_commit(connection: Any, task_id: str, message: Document, send: Send, log_unsent: LogUnsent, undo: Undo = lambda: None) -> None:
     """The connection must be in a transaction."""
     if not connection.in_atomic_block:
         connection.ensure_connection()  # connecting would drop the callbacks
-    connection.run_on_commit.append((_EarlierSavepoints(connection), _Callback(task_id, message, send, log_unsent, connection), False))
+    callback = _Callback(task_id, message, send, log_unsent, undo, connection)
+    connection.run_on_commit.append((_EarlierSavepoints(connection), callback, False))
     if connection not in _connections:
         _connections.add(connection)
         _send_despite_failed_callbacks(connection)
@@ -147,8 +152,8 @@ def _prepare_commits(connection: Any) -> None:
 
     def prepare_and_commit() -> None:
         for callback in _callbacks(connection):
-            if callback.before_commit is not None:
-                callback.before_commit()
+            if callback.is_cancelled:
+                callback.cancel()  # a rollback to a savepoint may have restored its row
         commit()
 
     connection.commit = prepare_and_commit

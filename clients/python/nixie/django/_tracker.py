@@ -7,7 +7,6 @@
 """
 import contextlib
 import dataclasses
-import functools
 import time
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -60,10 +59,7 @@ class Tracker:
             _commit.send_committed_in_test()
             _outbox.forward_in_test(Transport.replacement)
         if (waiting := self._in_transaction(task_id)) is not None:
-            if self.outbox_database is not None:
-                _outbox.delete(self.outbox_database, task_id)
-                waiting.before_commit = functools.partial(_outbox.delete, self.outbox_database, task_id)
-            waiting.is_cancelled = True
+            waiting.cancel()
             return True
         queue, message = self._wait_until_stored(task_id, wait_seconds)
         if "uid" not in message:

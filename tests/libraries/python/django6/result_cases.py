@@ -16,7 +16,7 @@ from store.tasks import charge, record
 
 import nixie
 from nixie._transport import encode
-from nixie.django import TaskDiscarded, TaskFailed, run_task
+from nixie.django import NixieBackend, TaskDiscarded, TaskFailed, run_task
 
 VALUES = {"json": {"a": (1, "é")}, "none": None, "text": "7", "large": "x" * 65536, "object": object()}
 ERRORS = {"builtin": KeyError("a\nfake.KeyError: b"), "module": json.JSONDecodeError("bad", "", 0), "permanent": nixie.PermanentError(),
@@ -195,6 +195,14 @@ def test_a_transaction_cancels_its_own_task_despite_a_savepoint(drain, call):
     for id in plain, restored:
         with pytest.raises(TaskResultDoesNotExist):
             record.get_result(id)
+
+
+@pytest.mark.parametrize("option", ["on_commit", "outbox"])
+def test_a_transaction_cancels_its_own_task_through_another_backend(drain, option):
+    other = NixieBackend("second", {"OPTIONS": {option: "default"}})
+    with transaction.atomic():
+        assert other.cancel(record.enqueue(1).id) is True
+    assert drain() == []
 
 
 @committing
