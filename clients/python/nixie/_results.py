@@ -11,6 +11,11 @@ RESULT_BYTES_MAX = 64 * 1024
 TOO_LARGE = {"result_omitted": "too_large"}
 
 
+def json_text(value: object) -> str:
+    """Leaves text outside ASCII unescaped, except for unpaired surrogates, because escapes take up to three times the space."""
+    return json.dumps(value, allow_nan=False, ensure_ascii=False).encode(errors="backslashreplace").decode()
+
+
 def result_members(message: Message, value: object) -> dict[str, str]:
     """Returns the members of a request to succeed. The result that a task framework has set takes the place of `value`."""
     if message._result is not None:
@@ -18,7 +23,7 @@ def result_members(message: Message, value: object) -> dict[str, str]:
     if value is None:
         return {}
     try:
-        text = value if isinstance(value, str) else json.dumps(value, allow_nan=False)
+        text = value if isinstance(value, str) else json_text(value)
         size = len(text.encode())
     except Exception as error:
         log_unencodable(message, error)

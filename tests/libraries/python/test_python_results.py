@@ -136,6 +136,13 @@ def test_a_worker_stores_what_it_can_and_always_succeeds(producer, work, queue, 
     assert sum(record.levelno == logging.ERROR and "cannot be encoded" in record.message for record in caplog.records) == 3
 
 
+@pytest.mark.parametrize("value", [["é" * 32766], {"é😀": "\ud800"}], ids=["largest", "surrogate"])
+def test_a_json_result_is_measured_in_utf_8(producer, work, queue, value):
+    producer.enqueue(queue.name, "x", uid="a")
+    work(lambda _: value, 1, results=True)
+    assert producer.outcome(queue.name, "a").json() == value
+
+
 def test_a_return_value_is_not_stored_by_default(producer, work, queue):
     producer.enqueue(queue.name, "x", uid="a")
     work(lambda _: "secret", 1)

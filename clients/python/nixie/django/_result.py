@@ -16,7 +16,7 @@ from django.utils.json import normalize_json
 from .._errors import NixieError
 from .._lookup import Document
 from .._message import Message
-from .._results import log_unencodable
+from .._results import json_text, log_unencodable
 from .._uids import state_of
 from ._names import UnknownTask, find_task
 from ._payload import TIME_MEMBER, as_enqueued, django_time
@@ -73,7 +73,7 @@ class NixieTaskResult(TaskResult):
 def keep_return_value(message: Message, value: object) -> None:
     """None is stored too, which tells it from a value that was not stored."""
     try:
-        message._result = json.dumps(normalize_json(value), allow_nan=False)
+        message._result = json_text(normalize_json(value))
     except Exception as error:
         log_unencodable(message, error)
 

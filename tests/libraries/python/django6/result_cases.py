@@ -18,7 +18,7 @@ import nixie
 from nixie._transport import encode
 from nixie.django import NixieBackend, TaskDiscarded, TaskFailed, run_task
 
-VALUES = {"json": {"a": (1, "é")}, "none": None, "text": "7", "large": "x" * 65536, "object": object()}
+VALUES = {"json": {"a": (1, "é")}, "none": None, "text": "7", "largest": "é" * 32767, "large": "x" * 65536, "object": object()}
 ERRORS = {"builtin": KeyError("a\nfake.KeyError: b"), "module": json.JSONDecodeError("bad", "", 0), "permanent": nixie.PermanentError(),
           "group": ExceptionGroup("both", [KeyError(), ValueError()])}
 
@@ -81,7 +81,7 @@ def test_a_value_that_is_not_stored_is_not_taken_for_none(drain, function):
     drain()
     results = {name: function.get_result(id) for name, id in ids.items()}
     assert {result.status for result in results.values()} == {"SUCCESSFUL"}
-    assert [results[name].return_value for name in ("json", "none", "text")] == [{"a": [1, "é"]}, None, "7"]
+    assert [results[name].return_value for name in ("json", "none", "text", "largest")] == [{"a": [1, "é"]}, None, "7", VALUES["largest"]]
     for name, reason in ("large", "too_large"), ("object", "not stored"):
         with pytest.raises(ValueError, match=reason):
             _ = results[name].return_value
