@@ -32,6 +32,7 @@
 #include "log/log_prefetch.h"
 #include "net/conn.h"
 #include "net/loop.h"
+#include "net/time_share.h"
 #include "net/tls.h"
 #include "replica/files.h"
 #include "service/consumers/consumer.h"
@@ -121,7 +122,9 @@ static void on_serving_turn(struct serve *v) {
         due = engine_tick(v->service.engine, now);
     fronts_work(&v->fronts);
     consumers_work(v->service.consumers);
-    serve(&v->service);
+    struct time_share *share = loop_time_share(v->service.loop);
+    consumers_serve_sliced(v->service.consumers, v->service.test_clock ? NULL : share);
+    v->trim_at = engine_trim(v->service.engine, service_now(&v->service));
     int64_t fronts_due = fronts_turn(&v->fronts, now);
     resources_wake_replies(&v->service);
     alerts_turn(v->service.alerts, now);
@@ -407,6 +410,7 @@ static void wake_loop(void *loop) {
 static void start_prefetch(struct service *s) {
     const struct prefetch_config config = {.is_cached = log_io_posix_is_cached,
                                            .now_us = clock_monotonic_us,
+                                           .slice_us = &loop_time_share(s->loop)->slice_us,
                                            .wake = wake_loop,
                                            .ctx = s->loop};
     if (!s->test_clock)

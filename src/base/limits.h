@@ -93,7 +93,7 @@
 #define LIMIT_AMQP_CHANNELS 2047      /* open at once in a connection; 530 */
 #define LIMIT_AMQP_CONSUMERS 10000    /* of a connection; 530 */
 #define LIMIT_AMQP_HEARTBEAT_S 60     /* proposed; what the client answers holds */
-#define LIMIT_AMQP_FRAMES 512         /* of a connection, in one turn; the rest in the next */
+#define AMQP_FRAMES_PER_YIELD 16      /* between two calls of conn_yield, which reads the clock */
 #define LIMIT_AMQP_SETTLE 1000        /* of a channel, in one turn; the rest in the next */
 #define LIMIT_PUBLISH_QUEUES 5000     /* that a publishing goes to in one turn; the same */
 /* Of its copies in one turn, or a single one; the same */

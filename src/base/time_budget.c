@@ -4,9 +4,8 @@
 #include <sys/param.h>
 
 enum {
-    ITERATION_US = 4000,
-    OVERDRAFT_US = 250,  /* for a step that finds the pool empty */
-    UNCHECKED_COST = 250 /* cheap items share a reading of the clock */
+    OVERDRAFT_DIVISOR = 16, /* a step that finds the pool empty still gets this part of a slice */
+    UNCHECKED_COST = 250    /* cheap items share a reading of the clock */
 };
 
 static bool is_time_up(struct time_budget *b) {
@@ -17,9 +16,9 @@ static bool is_time_up(struct time_budget *b) {
     pool->used_us += now_us - b->checked_us;
     b->checked_us = now_us;
     b->checked_cost = b->cost;
-    const int64_t elapsed_us = now_us - b->began_us;
-    return elapsed_us > ITERATION_US / MAX(pool->contenders, 1) ||
-           (elapsed_us > OVERDRAFT_US && pool->used_us > ITERATION_US);
+    const int64_t elapsed_us = now_us - b->began_us, slice_us = *pool->slice_us;
+    return elapsed_us > slice_us / MAX(pool->contenders, 1) ||
+           (elapsed_us > slice_us / OVERDRAFT_DIVISOR && pool->used_us > slice_us);
 }
 
 bool budget_take(struct time_budget *b, uint64_t cost) {

@@ -15,6 +15,7 @@ enum {
 
 struct budget_pool {
     int64_t (*now_us)(void);
+    const int64_t *slice_us; /* all steps together get one time slice (net/time_share.h) */
     int64_t used_us;
     uint32_t spent_count, contenders; /* budgets that ran out in this and in the last iteration */
 };

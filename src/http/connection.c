@@ -31,8 +31,7 @@
 #include <stdlib.h>
 
 enum {
-    REQUESTS_PER_TURN = 16, /* of one connection, then the others */
-    PROBE_WAIT_MS = 2000,   /* for the request of a connection over the limit */
+    PROBE_WAIT_MS = 2000, /* for the request of a connection over the limit */
     HTTP2_PREFACE_BYTES = 24,
     COPIED_MAX = 64 * 1024,   /* a larger body is not copied behind its head */
     KEEP_BYTES = 1024 * 1024, /* a buffer that grew larger is freed after its request */
@@ -445,7 +444,7 @@ static void run_probe(struct connection *k, struct span in) {
 
 /* Works on what has come in. */
 static void connection_run(struct connection *k) {
-    for (int i = 0; i < REQUESTS_PER_TURN; i++) {
+    for (bool is_first = true;; is_first = false) {
         if (k->phase != PHASE_READING || waits_for_memory(k) || !conn_has_room(k->conn))
             return;
         struct span in = next_input(k);
@@ -454,6 +453,8 @@ static void connection_run(struct connection *k) {
                 close_after_flush(k, CLOSE_PEER);
             return;
         }
+        if (!is_first && conn_yield(k->conn))
+            return;
         if (conn_is_probe_only(k->conn)) {
             run_probe(k, in);
             return;
@@ -484,7 +485,6 @@ static void connection_run(struct connection *k) {
             return;
         }
     }
-    conn_resume(k->conn); /* the rest in another turn */
 }
 
 /* -- what the connection tells --------------------------------------------------------------- */

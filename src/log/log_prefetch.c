@@ -103,6 +103,7 @@ void log_prefetch_start(struct log *log, const struct prefetch_config *config) {
     struct prefetcher *p = log->prefetcher = mem_alloc(sizeof *p);
     p->config = *config;
     p->budget_pool.now_us = config->now_us;
+    p->budget_pool.slice_us = config->slice_us;
     p->horizon = p->next_horizon = log->durable;
     pthread_mutex_init(&p->mutex, NULL);
     pthread_cond_init(&p->has_work, NULL);

@@ -18,6 +18,7 @@ struct prefetch_config {
     /* Takes the context and a handle of the log's log_io. Never waits. */
     bool (*is_cached)(void *io_ctx, int handle, int64_t offset, size_t n);
     int64_t (*now_us)(void); /* monotonic, for budgets */
+    const int64_t *slice_us; /* the current length of a time slice, for budgets; borrowed */
     /* Called by a reader thread after each fetch. If it is NULL, there are no threads, and the owner calls log_prefetch_run. */
     void (*wake)(void *ctx);
     void *ctx;

@@ -194,10 +194,12 @@ static void drop_unread(struct conn *c) {
 
 /* Shows the protocol its input, and keeps what it leaves. */
 static void offer(struct conn *c) {
-    if (c->unread.n > 0 && !is_held(c) && !c->failed) {
+    if (c->unread.n > 0 && !is_held(c) && !c->failed && !c->time.is_waiting) {
+        time_share_begin(&c->loop->time_share, &c->time);
         c->offering = true;
         c->protocol->readable(c);
         c->offering = false;
+        time_share_end(&c->loop->time_share, &c->time);
     }
     if (c->closing)
         return;
@@ -227,7 +229,7 @@ static bool may_end(struct conn *c) {
 }
 
 static void hear_end(struct conn *c) {
-    if (!may_end(c))
+    if (c->time.is_waiting || !may_end(c))
         return;
     c->has_end = false;
     peer_ended(c);
@@ -271,6 +273,8 @@ static void receive_tls(struct conn *c, struct span raw) {
 
     if (result == TLS_FAILED)
         tls_failed(c);
+    else if (result == TLS_CLOSED && c->time.is_waiting)
+        c->has_end = true;
     else if (result == TLS_CLOSED)
         peer_ended(c);
 }
@@ -333,6 +337,14 @@ static void receive(struct conn *c, struct span raw) {
         conn_update_reading(c);
 }
 
+static void offer_buffered(struct conn *c) {
+    offer(c);
+    if (!c->closing && c->tls != NULL && tls_has_more(c->tls) && room_in(c) > 0)
+        receive_tls(c, (struct span){0});
+    if (!c->closing)
+        conn_update_reading(c);
+}
+
 static void pump(struct conn *c) {
     if (c->failed) {
         if (may_end(c))
@@ -343,15 +355,27 @@ static void pump(struct conn *c) {
         hear_end(c);
     if (c->has_end || c->closing)
         return;
-    if (c->finishing) {
+    if (c->finishing)
         conn_finish_step(c);
-        return;
-    }
-    offer(c);
-    if (!c->closing && c->tls != NULL && tls_has_more(c->tls) && room_in(c) > 0)
-        receive_tls(c, (struct span){0});
+    else
+        offer_buffered(c);
+}
+
+static void on_slice(struct time_account *a) {
+    struct conn *c = (struct conn *)(void *)((char *)a - offsetof(struct conn, time));
+    if (!c->failed && !c->finishing)
+        offer_buffered(c);
+    if (c->has_end)
+        conn_schedule(c);
+}
+
+bool conn_yield(struct conn *c) {
+    struct time_share *share = &c->loop->time_share;
+    if (c->offering && !time_share_is_spent(share, &c->time))
+        return false;
     if (!c->closing)
-        conn_update_reading(c);
+        time_share_wait(share, &c->time);
+    return true;
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf) {
@@ -465,6 +489,7 @@ static void start_closing(struct conn *c) {
     c->closing = true;
     c->unread = (struct span){0};
     unschedule(c);
+    time_share_cancel(&c->loop->time_share, &c->time);
     reply_account_release(&c->account);
     probe_reserve_leave(c);
     listener_on_closing(c->listener);
@@ -492,6 +517,7 @@ void conn_accept(struct listener *listener, int fd, const char *peer, bool is_pr
     c->listener = listener;
     c->is_probe_only = is_probe_only;
     c->loop = listener_loop(listener);
+    c->time.resume = on_slice;
     c->may_be_forwarded = listener_relay_key(listener) != NULL;
     buf_init(&c->out, CONN_OUT_MAX);
     c->account.budget = &c->loop->replies[REPLY_DELIVERY];

@@ -48,7 +48,7 @@ struct protocol {
     /* There is new input in conn_in(c) (also called again by conn_resume). What it leaves is kept,
      * and it is called again when more came. */
     void (*readable)(struct conn *c);
-    /* The peer will send no more (it may still read). Comes once, at once, paused or not:
+    /* The peer will send no more (it may still read). Comes once, paused or not, and at once unless input waits for a time slice:
      * conn_in(c) may hold input not yet worked on, for which conn_resume still calls readable().
      * The connection stays open until it is closed, so this closes it sooner or later. */
     void (*ended)(struct conn *c);
@@ -88,6 +88,9 @@ void conn_set_in_max(struct conn *c, size_t n);
 void conn_pause(struct conn *c);
 /* Calls readable() soon, never from inside this, when there is unread input. */
 void conn_resume(struct conn *c);
+/* Call it between two pieces of input. If it returns true, the connection has used its time slice (net/time_share.h): return, and
+ * readable() is called again for the unread input. Outside readable(), there is no slice, and it always returns true. */
+bool conn_yield(struct conn *c);
 bool conn_is_ended(const struct conn *c); /* ended() was called */
 
 /* -- output ---------------------------------------------------------------------------------- */

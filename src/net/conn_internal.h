@@ -69,6 +69,8 @@ struct conn {
     void *user;
     struct conn *ready_next, **ready_link; /* the loop's; link is NULL when it is not on the list */
 
+    struct time_account time; /* charged for readable() */
+
     struct span unread;
     uint8_t *in;
     size_t in_cap, in_max;

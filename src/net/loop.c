@@ -3,6 +3,7 @@
  * nothing they caused is left lying while the loop sleeps. */
 #include "net/loop.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop_internal.h"
 
@@ -37,7 +38,9 @@ static void on_prepare(uv_prepare_t *handle) {
     if (l->on_turn != NULL)
         l->on_turn(l->on_turn_ctx);
     l->ends = 0;
-    if (l->again || l->ready != NULL) {
+    /* Busy connections come last, so that they do not delay what the hook has begun for the others. */
+    const bool has_resumed = time_share_advance(&l->time_share);
+    if (has_resumed || l->again || l->ready != NULL) {
         l->again = false;
         uv_idle_start(&l->idle, on_idle);
     }
@@ -90,6 +93,7 @@ struct loop *loop_new(void) {
     l->wake.data = l;
     uv_prepare_start(&l->turn, on_prepare);
 
+    time_share_init(&l->time_share, clock_monotonic_us);
     for (unsigned i = 0; i < REPLY_CLASSES; i++)
         reply_budget_init(&l->replies[i]);
     l->read_buf = mem_alloc(LOOP_READ_BYTES);
@@ -159,6 +163,10 @@ void loop_again(struct loop *l) {
     l->again = true;
 }
 
+struct time_share *loop_time_share(struct loop *l) {
+    return &l->time_share;
+}
+
 void loop_on_wake(struct loop *l, void (*f)(void *ctx), void *ctx) {
     l->on_wake = f;
     l->on_wake_ctx = ctx;
@@ -168,18 +176,20 @@ void loop_wake(struct loop *l) {
     (void)eventfd_write(l->wake_fd, 1);
 }
 
-static void wait_for(int fd, int64_t us) {
+static void wait_for(const struct loop *l, int fd, int64_t us) {
+    if (l->time_share.waiting_count > 0)
+        return;
     struct pollfd readable = {.fd = fd, .events = POLLIN};
     const struct timespec most = {.tv_nsec = us * 1000};
     (void)ppoll(&readable, 1, &most, NULL);
 }
 
 void loop_nap(struct loop *l, int64_t us) {
-    wait_for(l->wake_fd, us);
+    wait_for(l, l->wake_fd, us);
 }
 
 void loop_wait(struct loop *l, int64_t us) {
-    wait_for(uv_backend_fd(&l->uv), us);
+    wait_for(l, uv_backend_fd(&l->uv), us);
     loop_again(l);
 }
 

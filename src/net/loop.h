@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 struct loop;
+struct time_share;
 
 struct loop *loop_new(void);
 void loop_free(struct loop *l);
@@ -22,12 +23,15 @@ void loop_on_input(struct loop *l, void (*f)(void *ctx), void *ctx);
 /* Makes sure another turn comes at once, without waiting. */
 void loop_again(struct loop *l);
 
+/* See net/time_share.h. The loop advances it after each call of the turn hook. */
+struct time_share *loop_time_share(struct loop *l);
+
 /* From any thread: f runs on the loop thread soon (one such hook a loop; many wakes may become one
  * call). */
 void loop_on_wake(struct loop *l, void (*f)(void *ctx), void *ctx);
 void loop_wake(struct loop *l);
 /* Both from the turn hook only, at most so many microseconds (below a second), which timers do not
- * interrupt. Waits for a wake and serves nobody meanwhile: */
+ * interrupt. Neither waits while a connection waits for a time slice. Waits for a wake and serves nobody meanwhile: */
 void loop_nap(struct loop *l, int64_t us);
 /* Waits for anything to serve; then another turn comes at once: */
 void loop_wait(struct loop *l, int64_t us);

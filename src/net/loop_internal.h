@@ -7,6 +7,7 @@
 #include "net/loop.h"
 #include "net/refusals.h"
 #include "net/reply_budget.h"
+#include "net/time_share.h"
 
 #include <uv.h>
 
@@ -40,6 +41,7 @@ struct loop {
     /* Connections to be looked at before the loop waits; see conn_schedule. */
     struct conn *ready;
     unsigned ends; /* of connections, in this turn */
+    struct time_share time_share;
 
     struct reply_budget replies[REPLY_CLASSES];
     LIST_HEAD(conn_list, conn) probes; /* probe_reserve.c */

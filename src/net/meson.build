@@ -3,6 +3,7 @@ hot_sources += files(
   'conn_out.c',
   'loop.c',
   'reply_budget.c',
+  'time_share.c',
 )
 
 core_sources += files(

@@ -38,6 +38,11 @@ void conn_resume(struct conn *c) {
     c->is_paused = false;
     c->wants_run = true;
 }
+/* Yields at every chance, as under contention. */
+bool conn_yield(struct conn *c) {
+    c->wants_run = true;
+    return true;
+}
 bool conn_is_ended(const struct conn *c) {
     return c->is_ended;
 }

@@ -78,6 +78,10 @@ void conn_pause(struct conn *c) {
 void conn_resume(struct conn *c) {
     c->is_paused = false;
 }
+bool conn_yield(struct conn *c) {
+    (void)c;
+    return false;
+}
 struct buf *conn_out(struct conn *c) {
     assert(c->is_open && !c->is_finishing);
     return &c->out;

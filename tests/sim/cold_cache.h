@@ -27,8 +27,10 @@ static inline int64_t cold_now_us(void) {
 /* It lasts until log_prefetch_stop. */
 static inline void cold_start(struct log *log) {
     cold_cache.random = log_end(log);
-    log_prefetch_start(
-        log, &(struct prefetch_config){.is_cached = cold_is_cached, .now_us = cold_now_us});
+    static const int64_t slice_us = 4000;
+    log_prefetch_start(log, &(struct prefetch_config){.is_cached = cold_is_cached,
+                                                      .now_us = cold_now_us,
+                                                      .slice_us = &slice_us});
 }
 
 /* Ends a loop iteration. */

@@ -167,6 +167,7 @@ unit_tests = [
   'consumers',
   'system_memory',
   'time_budget',
+  'time_share',
   'timeline',
   'timers',
   'tls',

@@ -1,6 +1,7 @@
 /* The consumer service, with a front end that only records its deliveries. */
 #include "engine_rig.h"
 
+#include "net/time_share.h"
 #include "service/consumers/consumer.h"
 #include "service/service.h"
 
@@ -156,10 +157,41 @@ static void a_browser_sees_each_message_once_and_takes_none(void) {
     end(&browser);
 }
 
+/* Each reading takes a whole slice. */
+static int64_t slow_clock_us(void) {
+    static int64_t now_us;
+    return now_us += SLICE_LONG_US;
+}
+
+static void a_time_slice_holds_back_only_the_older_backlog(void) {
+    struct time_share share;
+    struct client k;
+    begin();
+    time_share_init(&share, slow_clock_us);
+    attach(&k, 'k', 0, (struct consumer){0});
+    enqueue(20);
+    consumers_serve_sliced(service.consumers, &share);
+
+    k.room = 100; /* it takes two messages at a time */
+    consumer_wake(&k.consumer);
+    consumers_serve_sliced(service.consumers, &share);
+    CHECK_EQ(strlen(deliveries), 2);
+    CHECK_EQ(consumers_due_at(service.consumers, rig.now), rig.now);
+
+    enqueue(6);
+    consumers_serve_sliced(service.consumers, &share);
+    CHECK_EQ(strlen(deliveries), 8);
+    consumers_serve(service.consumers);
+    CHECK_EQ(strlen(deliveries), 26);
+    memset(deliveries, 0, sizeof deliveries);
+    end(&k);
+}
+
 int main(void) {
     RUN(polls_keep_their_order_and_alternate_with_streams);
     RUN(a_full_consumer_costs_nothing_until_it_is_woken);
     RUN(a_busy_consumer_resumes_when_another_takes_the_isolated_message);
     RUN(a_browser_sees_each_message_once_and_takes_none);
+    RUN(a_time_slice_holds_back_only_the_older_backlog);
     return check_done();
 }

@@ -118,7 +118,9 @@ static void a_few_messages_do_not_keep_a_range(void) {
 
 static void evicted_data_needs_a_prefetch_however_new_it_is(void) {
     begin();
-    log_prefetch_start(rig.log, &(struct prefetch_config){.now_us = clock_monotonic_us});
+    static const int64_t slice_us = 4000;
+    log_prefetch_start(
+        rig.log, &(struct prefetch_config){.now_us = clock_monotonic_us, .slice_us = &slice_us});
     cycle_until(RANGES, MESSAGES);
     log_prefetch_turn(rig.log, 0);
     CHECK(uncached_ranges() > 1);

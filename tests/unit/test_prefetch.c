@@ -29,8 +29,10 @@ static void begin_with(const char *arguments) {
         ids[i] = result.id;
     }
     rig_commit(&rig);
-    log_prefetch_start(rig.log,
-                       &(struct prefetch_config){.is_cached = is_never_cached, .now_us = now_us});
+    static const int64_t slice_us = 4000;
+    log_prefetch_start(rig.log, &(struct prefetch_config){.is_cached = is_never_cached,
+                                                          .now_us = now_us,
+                                                          .slice_us = &slice_us});
 }
 
 static void begin(void) {

@@ -525,7 +525,7 @@ static bool take_next(struct session *s, struct span in) {
 
 /* Works on what has come in. */
 static void run(struct session *s) {
-    for (int i = 0; i < LIMIT_AMQP_FRAMES; i++) {
+    for (unsigned frames = 1;; frames++) {
         struct span in = conn_in(s->conn);
         if (s->is_done) {
             conn_consume(s->conn, in.n);
@@ -533,15 +533,18 @@ static void run(struct session *s) {
         }
         if (in.n > 0 && s->phase != CLOSING && must_wait(s))
             return;
-        if (queue_declare_waits(s, in))
-            break;
+        if (in.n > 0 && frames % AMQP_FRAMES_PER_YIELD == 0 && conn_yield(s->conn))
+            return;
+        if (queue_declare_waits(s, in)) {
+            conn_resume(s->conn); /* retries in the next iteration */
+            return;
+        }
         if (in.n == 0 || !take_next(s, in)) {
             if (conn_is_ended(s->conn) && !is_at_work(s))
                 session_finish(s, CLOSE_PEER);
             return;
         }
     }
-    conn_resume(s->conn); /* the rest in another turn */
 }
 
 /* -- what the connection tells --------------------------------------------------------------- */

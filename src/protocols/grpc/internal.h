@@ -63,7 +63,6 @@ struct grpc_session {
     bool is_dirty, is_paused, is_closing;
     int64_t opened_at, active_at;
     size_t unreserved_bytes, unsent_bytes; /* of all streams */
-    size_t work_bytes;                     /* of the messages handled in this read */
     /* Of the header block being received; blocks do not interleave. */
     nghttp2_rcbuf *headers[HEADERS];
     size_t header_bytes;

@@ -142,7 +142,6 @@ static void deliver_compressed(struct grpc_stream *s, struct span message) {
     struct buf plain;
     buf_init(&plain, SIZE_MAX);
     enum err e = s->is_gzip ? gzip_inflate(message, message_bytes_max(s), &plain) : ERR_INVALID;
-    s->session->work_bytes += plain.n;
     if (e == OK)
         handler_of(s)->message(s->user, buf_span(&plain));
     else if (e == ERR_TOO_LARGE)
@@ -156,7 +155,6 @@ static void deliver_compressed(struct grpc_stream *s, struct span message) {
 }
 
 static void deliver(struct grpc_stream *s, struct span message) {
-    s->session->work_bytes += message.n;
     s->is_delivering = true;
     if (deframer_is_compressed(&s->deframer))
         deliver_compressed(s, message);

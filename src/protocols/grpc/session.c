@@ -12,9 +12,8 @@
 enum {
     CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024,
     FRAME_BYTES_MAX = 256 * 1024,
-    /* Input is fed in slices, and other connections are served after so much work: one slice can inflate to many megabytes. */
-    SLICE_BYTES = 16 * 1024,
-    WORK_BYTES = 1024 * 1024,
+    /* The connection may yield after this much input, which can inflate to many megabytes. */
+    INPUT_PIECE_BYTES = 16 * 1024,
     /* Above CONN_OUT_HIGH, where responses stop, so that a slow reader's acknowledgements are still read. */
     OUT_HOLD_BYTES = 4 * CONN_OUT_HIGH,
     QUEUED_FRAMES_MAX = 8 * GRPC_STREAMS_MAX,
@@ -108,18 +107,13 @@ static void on_readable(struct conn *c) {
     struct grpc_session *s = conn_user(c);
     const struct grpc_server *g = s->server;
     grpc_session_schedule(s);
-    s->work_bytes = 0;
     for (struct span in = conn_in(c); in.n > 0; in = conn_in(c)) {
         if (!g->handler->is_ready(g->self)) {
             s->is_paused = true;
             conn_pause(c);
             return;
         }
-        if (s->work_bytes > WORK_BYTES) {
-            conn_resume(c);
-            return;
-        }
-        size_t n = in.n < SLICE_BYTES ? in.n : SLICE_BYTES;
+        size_t n = in.n < INPUT_PIECE_BYTES ? in.n : INPUT_PIECE_BYTES;
         ssize_t result = nghttp2_session_mem_recv(s->h2, in.p, n);
         if (result < 0 || nghttp2_session_get_outbound_queue_size(s->h2) > QUEUED_FRAMES_MAX) {
             bool is_flood = result >= 0 || result == NGHTTP2_ERR_FLOODED;
@@ -128,6 +122,8 @@ static void on_readable(struct conn *c) {
             return;
         }
         conn_consume(c, n);
+        if (n < in.n && conn_yield(c))
+            return;
     }
 }
 

@@ -19,6 +19,7 @@ struct consumer_queue;
 struct consumers;
 struct effective_policy;
 struct service;
+struct time_share;
 struct unread_stream;
 
 /* What a transport can take in one delivery. */
@@ -193,5 +194,7 @@ void consumers_note_disconnect(struct consumers *all, const char *peer);
 void consumers_work(struct consumers *all);
 /* Flushes settlements and delivers a bounded amount from each queue, or all that its length limit would drop. */
 void consumers_serve(struct consumers *all);
+/* The same, but each queue delivers its older backlog only for one time slice. */
+void consumers_serve_sliced(struct consumers *all, struct time_share *share);
 /* When the next loop iteration is needed: `now`, a later time, or TIME_NEVER. */
 int64_t consumers_due_at(struct consumers *all, int64_t now);

@@ -3,6 +3,7 @@
 
 #include "base/deadlines.h"
 #include "engine/queues.h"
+#include "net/time_share.h"
 #include "service/consumers/isolation.h"
 #include "service/consumers/settler.h"
 #include "service/consumers/unread.h"
@@ -33,6 +34,8 @@ struct consumer_queue {
     struct consumer_list streams, polls, key_waiters;
     TAILQ_ENTRY(consumer_queue) in_due;
     bool is_due, was_poll;
+    struct time_account time;
+    uint64_t backlog_left;      /* by its last step */
     struct deadlines held_back; /* its CONSUME_READY consumers in that list, by their next offer */
     uint64_t probe_epoch;       /* for which those times hold */
 

@@ -7,7 +7,9 @@
  * S4 In the other modes, each consumer sees different messages, so it is scheduled on its own.
  * S5 A consumer that gets nothing because of a suspect (isolation.h) or its queue's protection is `held_back` until the queue's
  *    next step, until the isolation changes, or for HELD_BACK_MS. A slowed worker skips the steps before its next probe, so
- *    a step in an outage costs the same however many workers wait. */
+ *    a step in an outage costs the same however many workers wait.
+ * S6 A time slice ends a step only if the backlog has not grown since the last one. New messages have been limited by their
+ *    publishers' slices already, and one with a time to live of 0 must not expire beside a consumer that has room. */
 #include "service/consumers/auto_acks.h"
 #include "service/consumers/internal.h"
 
@@ -23,6 +25,7 @@
 /* The work of one step, in bytes of payload. Each message counts for MESSAGE_COST more. */
 enum { STEP_BUDGET = 4 * 1024 * 1024, MESSAGE_COST = 4096 };
 enum { HELD_BACK_MS = 1000 };
+enum { DELIVERY_US = 4 }; /* an estimate for one message, to size the claims within a time slice */
 
 /* -- lists ------------------------------------------------------------------------------------ */
 
@@ -480,7 +483,13 @@ static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
     }
 }
 
-static void take_turns(struct consumer_queue *q, struct watch_view view) {
+/* S6 */
+static uint64_t backlog_growth(const struct consumer_queue *q, struct watch_view view) {
+    return view.backlog > q->backlog_left ? view.backlog - q->backlog_left : 0;
+}
+
+/* `time` may be NULL. */
+static void take_turns(struct consumer_queue *q, struct watch_view view, struct time_share *time) {
     struct step step = {.share = LIMIT_BATCH, .is_urgent = view.is_over};
     const uint64_t sharing = q->streams.count + deadlines_count(&q->held_back);
     if (q->round_robin_count > 0)
@@ -491,6 +500,10 @@ static void take_turns(struct consumer_queue *q, struct watch_view view) {
     struct room room;
     for (struct consumer *c; (c = next_turn(q, &step, &room)) != NULL;) {
         bool is_poll = c->kind != CONSUMER_STREAM;
+        if (time != NULL && !is_poll) /* the size of a poll's reply must not depend on time */
+            room.messages =
+                (uint32_t)MIN(room.messages,
+                              MAX(backlog_growth(q, view), (uint64_t)time->slice_us / DELIVERY_US));
         enum offer result = offer(c, room, &budget);
         if (result == OFFER_RETRY)
             schedule(q, false);
@@ -503,15 +516,17 @@ static void take_turns(struct consumer_queue *q, struct watch_view view) {
         step.is_urgent = view.is_over;
         if (view.backlog == 0)
             return;
-        if (budget <= 0 && !view.is_over) {
+        const bool is_time_up =
+            time != NULL && backlog_growth(q, view) == 0 && time_share_is_spent(time, &q->time);
+        if ((budget <= 0 || is_time_up) && !view.is_over) {
             schedule(q, true);
             return;
         }
     }
 }
 
-/* The caller holds a reference. */
-static void serve_queue(struct consumer_queue *q) {
+/* The caller holds a reference. `time` may be NULL. */
+static void serve_queue(struct consumer_queue *q, struct time_share *time) {
     if (q->handle == NULL)
         return;
     const struct watch_view view = engine_watch_view(q->handle);
@@ -527,7 +542,12 @@ static void serve_queue(struct consumer_queue *q) {
     }
     while ((c = first_of(&q->key_waiters)) != NULL && consumer_lock_key(c, NULL) == OK)
         continue;
-    take_turns(q, view);
+    if (time != NULL)
+        time_share_begin(time, &q->time);
+    take_turns(q, view, time);
+    if (time != NULL)
+        time_share_end(time, &q->time);
+    q->backlog_left = q->handle != NULL ? engine_watch_view(q->handle).backlog : 0;
 }
 
 void consumers_serve_queue(struct consumers *all, struct span queue) {
@@ -535,7 +555,7 @@ void consumers_serve_queue(struct consumers *all, struct span queue) {
     if (q == NULL)
         return;
     q->source.refs++;
-    serve_queue(q);
+    serve_queue(q, NULL);
     settler_flush(all->settler);
     queue_unref(q, 1);
 }
@@ -543,7 +563,7 @@ void consumers_serve_queue(struct consumers *all, struct span queue) {
 /* -- all queues ------------------------------------------------------------------------------- */
 
 /* What becomes due meanwhile waits for the next call. */
-void consumers_serve(struct consumers *all) {
+void consumers_serve_sliced(struct consumers *all, struct time_share *share) {
     settler_flush(all->settler);
     queues_follow_changes(all);
     collect_wakes(all);
@@ -555,7 +575,7 @@ void consumers_serve(struct consumers *all) {
         TAILQ_REMOVE(&all->due, q, in_due);
         all->due_count--;
         q->is_due = false;
-        serve_queue(q);
+        serve_queue(q, share);
         queue_unref(q, 1);
     }
     for (unsigned n = all->due_consumers.count; n > 0 && all->due_consumers.count > 0; n--) {
@@ -568,6 +588,10 @@ void consumers_serve(struct consumers *all) {
         queue_unref(q, 1);
     }
     settler_flush(all->settler);
+}
+
+void consumers_serve(struct consumers *all) {
+    consumers_serve_sliced(all, NULL);
 }
 
 int64_t consumers_due_at(struct consumers *all, int64_t now) {
