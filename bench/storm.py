@@ -44,6 +44,19 @@ MEASURES = {"letters_per_second": "dead letters per second", "bytes_per_letter":
             "healthy_p99_ms": "p99 of a healthy queue, ms", "redriven_per_second": "letters redriven per second"}
 
 
+@dataclass
+class Latency:
+    p50_ms: float
+    p99_ms: float
+
+
+def healthy_latency(settings: Any, server: Any) -> Latency:
+    """From publish to delivery, in a queue with paced messages."""
+    load = compile_one(settings, ROOT / "bench/amqp_load.c")
+    report = json.loads(run(load, server.amqp_port, "latency", "healthy", "quorum", HEALTHY_RATE, HEALTHY_SECONDS, PAYLOAD_BYTES))
+    return Latency(report["p50_us"] / 1000, report["p99_us"] / 1000)
+
+
 class Storm:
     """A failing queue and its dead-letter queue on one server. Both are deleted at the end."""
 
@@ -85,12 +98,11 @@ class Storm:
 
     def healthy_p99_ms(self) -> float:
         """The storm begins before the paced messages, and outlasts them."""
-        load = compile_one(self.settings, ROOT / "bench/amqp_load.c")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             storm = pool.submit(self.reject, ms=1000 * (HEALTHY_SECONDS + 1))
-            report = json.loads(run(load, self.server.amqp_port, "latency", "healthy", "quorum", HEALTHY_RATE, HEALTHY_SECONDS, PAYLOAD_BYTES))
+            latency = healthy_latency(self.settings, self.server)
             storm.result()
-        return float(report["p99_us"]) / 1000
+        return latency.p99_ms
 
 
 def redrive_by_job(storm: Storm, letters: int) -> float:
@@ -160,6 +172,7 @@ def point_storm(settings: Any, table: Table) -> None:
     runs = {BASELINE: functools.partial(run_nixie, baseline_of(settings))} if settings.baseline else {}
     runs |= {NIXIE: functools.partial(run_nixie, settings), AT_MOST_ONCE: functools.partial(run_rabbit, QUEUE),
              AT_LEAST_ONCE: functools.partial(run_rabbit, SAFE_QUEUE)}
+    compile_one(settings, ROOT / "bench/amqp_load.c")  # not during a storm
     with warm_rabbit(settings) as rabbit:
         results = rounds(settings, runs)
     for key, title in MEASURES.items():
@@ -167,6 +180,7 @@ def point_storm(settings: Any, table: Table) -> None:
         ours = values.pop(NIXIE)
         for name, theirs in values.items():
             ratios = [a / b for a, b in zip(ours, theirs, strict=True)]
-            has_target = (key, name) == ("letters_per_second", AT_MOST_ONCE)
-            goal = (f">= {RATIO_MIN}", statistics.median(ratios) >= RATIO_MIN) if has_target else ()
+            median = statistics.median(ratios)
+            goal = {("letters_per_second", AT_MOST_ONCE): (f">= {RATIO_MIN}", median >= RATIO_MIN),
+                    ("healthy_p99_ms", AT_MOST_ONCE): ("<= 1", median <= 1)}.get((key, name), ())
             table.add("storm", f"{title}; peer: {name}", count(statistics.median(ours)), count(statistics.median(theirs)), spread(ratios), *goal)
