@@ -189,6 +189,10 @@ void session_tell_failed(const struct session *s, struct span user, enum code co
                          const char *why);
 /* What quotes a client's bytes becomes UTF-8, as short strings are. */
 void session_mend_text(char *text);
+/* Answers the client's connection.close, after session_end_failed has returned its deliveries. */
+void session_answer_close(struct session *s);
+/* In session_frames.c, like the next one. */
+void session_take_frame(struct session *s, const struct frame *f);
 /* Reads the method of a frame; false: the session failed (the code and text that tell why). */
 bool session_read_method(struct session *s, const struct frame *f, struct method *ret);
 /* Ends it, when all output is sent, without a word. */

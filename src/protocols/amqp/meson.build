@@ -17,6 +17,7 @@ hot_sources += files(
   'publish.c',
   'queue_methods.c',
   'session.c',
+  'session_frames.c',
   'work.c',
 )
 
