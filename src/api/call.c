@@ -154,12 +154,13 @@ bool call_body_is_good(struct call *c, enum body_verdict verdict) {
  * are bounded by the connections. */
 static bool is_at_work(struct call *c, bool is_change) {
     unsigned others = c->api->http.inflight - (c->reading != NULL ? 1 : 0);
+    const bool has_begun = c->reading != NULL && c->reading->settle != NULL;
     if (c->service->draining && c->reading == NULL) { /* else it was whole before */
         reply_problem(&c->reply, 503, "draining", "the server is draining before shutdown");
         c->reply.closes = true;
     } else if (!is_change && service_is_hung(c->service)) { /* changes wait in is_ready */
         reply_problem(&c->reply, 503, "disk hung", "the server's disk is not responding");
-    } else if (is_change && others >= c->service->limits.inflight_max) {
+    } else if (is_change && !has_begun && others >= c->service->limits.inflight_max) {
         refusal_note(c->service->loop, SERVER_LIMIT_REQUESTS, connection_peer(c->connection));
         reply_problem(&c->reply, 503, "overloaded", "too many requests are in flight");
     } else {

@@ -61,7 +61,7 @@ struct api {
     struct span candidates[LETTER_CANDIDATES_MAX]; /* of the letter that it shows */
     struct field_errors errors;
     struct enqueue_body enqueue;
-    struct settle_body settle;
+    struct settle_batch settle;
     union {
         struct enqueued enqueued[LIMIT_BATCH];
         enum err results[LIMIT_BATCH];

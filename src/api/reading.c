@@ -69,14 +69,25 @@ static void on_closed(struct later *l) {
     reading_of(l)->connection = NULL;
 }
 
-static void on_retry(struct loop_timer *t) {
-    struct reading *r = (struct reading *)(void *)((char *)t - offsetof(struct reading, retry));
+static struct time_share *share_of(const struct reading *r) {
+    return loop_time_share(r->api->service->loop);
+}
+
+static void run(struct reading *r) {
+    time_share_begin(share_of(r), &r->time);
     r->done(r);
 }
 
+static void on_retry(struct loop_timer *t) {
+    run((struct reading *)(void *)((char *)t - offsetof(struct reading, retry)));
+}
+
+static void on_slice(struct time_account *a) {
+    run((struct reading *)(void *)((char *)a - offsetof(struct reading, time)));
+}
+
 static void on_read(struct loop_aside *a) {
-    struct reading *r = (struct reading *)a;
-    r->done(r);
+    run((struct reading *)a);
 }
 
 bool reading_begin(struct api *api, struct connection *k, const struct request *request,
@@ -92,6 +103,7 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
     r->connection = k;
     r->kept = kept;
     r->done = done;
+    r->time.resume = on_slice;
     loop_timer_init(api->service->loop, &r->retry, on_retry);
 
     struct match m = route_find(request->method, request->path);
@@ -113,11 +125,20 @@ static void on_closed_before_retry(struct later *l) {
 void reading_come_again(struct reading *r) {
     r->later.closed = on_closed_before_retry;
     connection_set_later(r->connection, &r->later);
-    loop_timer_start(&r->retry, PREFETCH_RETRY_MS);
+    if (!r->time.is_waiting)
+        loop_timer_start(&r->retry, PREFETCH_RETRY_MS);
+}
+
+bool reading_yield(struct reading *r) {
+    if (time_share_is_spent(share_of(r), &r->time))
+        time_share_wait(share_of(r), &r->time);
+    return r->time.is_waiting;
 }
 
 void reading_free(struct reading *r) {
     loop_timer_close(&r->retry);
+    time_share_cancel(share_of(r), &r->time);
+    free(r->settle);
     json_free(r->json);
     enqueue_body_release(&r->enqueue);
     kept_request_release(&r->kept);

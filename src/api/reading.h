@@ -3,12 +3,14 @@
 #pragma once
 
 #include "api/front.h"
+#include "net/time_share.h"
 
 struct reading {
     struct loop_aside aside; /* first: see reading.c */
     void (*done)(struct reading *r);
     struct later later;
     struct loop_timer retry;
+    struct time_account time; /* charged for `done` */
     struct api *api;
     struct connection *connection; /* NULL when it is gone */
     struct kept_request kept;
@@ -22,6 +24,8 @@ struct reading {
     struct enqueue_body enqueue;
     enum body_verdict verdict;
     struct field_errors errors;
+
+    struct settle_batch *settle; /* owned; NULL until a settle request has begun */
 };
 
 /* Keeps the request that is being handled; false when it cannot be kept. `done` is called when the body was
@@ -30,6 +34,8 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
                    void (*done)(struct reading *r));
 /* `done` is called once more, in another turn. If the connection closes first, `r` is freed instead. */
 void reading_come_again(struct reading *r);
+/* True if `done` has used its time slice. The call must then come again, which it does with its next slice. */
+bool reading_yield(struct reading *r);
 void reading_free(struct reading *r);
 
 /* Parses a request's body. Broken characters in a failure report are replaced, because refusing the report

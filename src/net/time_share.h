@@ -38,7 +38,7 @@ struct time_share {
 
 void time_share_init(struct time_share *s, int64_t (*now_us)(void));
 
-/* The time between these two calls is charged to the account. */
+/* The time between these two calls is charged to the account. An account that is about to be freed needs no end. */
 void time_share_begin(struct time_share *s, struct time_account *a);
 void time_share_end(struct time_share *s, struct time_account *a);
 /* Between them: true once the account has used its slice of this iteration. */

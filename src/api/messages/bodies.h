@@ -68,4 +68,17 @@ struct settle_body {
     struct claim_body claim;
 };
 
+struct item_outcome {
+    enum err error;
+    enum state state;  /* right after it was settled */
+    bool is_uncounted; /* a failure that used no retry */
+};
+
+/* A request, and how far it has been carried out. */
+struct settle_batch {
+    struct settle_body body;
+    size_t settled;
+    struct item_outcome outcomes[LIMIT_BATCH];
+};
+
 void settle_body_read(struct settle_body *b, const struct json *v, struct field_errors *errors);

@@ -1,6 +1,12 @@
 #include "api/messages/claims.h"
+#include "api/reading.h"
 #include "api/view.h"
+#include "base/mem.h"
 #include "engine/prefetch.h"
+
+#include <sys/param.h>
+
+enum { ITEMS_PER_YIELD = 4 }; /* of a large request, between two readings of the clock */
 
 static struct problem problem_of_item(const struct settle *item, enum err e) {
     struct problem p = problem_of(e);
@@ -72,15 +78,55 @@ static enum state state_after(struct call *c, const struct settle *s) {
     return e == OK ? state : STATE_DEAD; /* it died, and moved on to its queue's target */
 }
 
-/* How many failures of each message count, of those that may have failed. */
-static void read_retries(struct call *c, const struct settle_body *body,
-                         uint8_t ret[static LIMIT_BATCH]) {
-    for (size_t i = 0; i < body->count; i++) {
-        const struct settle *s = &body->items[i];
-        ret[i] = s->action == SETTLE_FAIL && !s->permanent
-                     ? (uint8_t)engine_message_retries(call_engine(c), c->queue, s->id)
-                     : 0;
+/* How many failures of the message count, if it may be retried. */
+static unsigned counted_failures(struct call *c, const struct settle *s) {
+    const bool may_retry = s->action == SETTLE_FAIL && !s->permanent;
+    return may_retry ? engine_message_retries(call_engine(c), c->queue, s->id) : 0;
+}
+
+/* Settles the next n items, and notes their outcomes before anybody else can change the messages. False if the reply is set. */
+static bool settle_next(struct call *c, struct settle_batch *batch, size_t n) {
+    const struct settle *items = &batch->body.items[batch->settled];
+    struct item_outcome *outcomes = &batch->outcomes[batch->settled];
+    unsigned failures[LIMIT_BATCH];
+    for (size_t i = 0; i < n; i++)
+        failures[i] = counted_failures(c, &items[i]);
+    const enum err e = engine_settle(call_engine(c), c->now, c->queue, items, n, c->api->results);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return false;
     }
+    for (size_t i = 0; i < n; i++) {
+        outcomes[i] = (struct item_outcome){.error = c->api->results[i]};
+        if (outcomes[i].error != OK)
+            continue;
+        outcomes[i].state = state_after(c, &items[i]);
+        outcomes[i].is_uncounted = outcomes[i].state == STATE_PENDING &&
+                                   items[i].action == SETTLE_FAIL &&
+                                   counted_failures(c, &items[i]) == failures[i];
+    }
+    batch->settled += n;
+    return true;
+}
+
+/* A queue that rewinds its keys has to see all items together. A nearly full disk has to refuse all of them or none. */
+static bool is_divisible(struct call *c) {
+    struct queue_view q;
+    return c->reading != NULL && service_has_room(c->service) &&
+           engine_queue_brief(call_engine(c), c->queue, &q) == OK && !q.effective->rewinds;
+}
+
+/* False if the reply is set, or if the call comes again for the rest. */
+static bool settle_items(struct call *c, struct settle_batch *batch) {
+    const size_t step = is_divisible(c) ? ITEMS_PER_YIELD : LIMIT_BATCH;
+    while (batch->settled < batch->body.count) {
+        if (!settle_next(c, batch, MIN(step, batch->body.count - batch->settled)))
+            return false;
+        c->comes_again = batch->settled < batch->body.count && reading_yield(c->reading);
+        if (c->comes_again)
+            return false;
+    }
+    return true;
 }
 
 /* Tells a worker of a time limit that was set after its claim. */
@@ -90,72 +136,68 @@ static void put_time_limit(struct call *c, struct json_writer *w) {
         view_number(w, "max_attempt_seconds", (uint64_t)q.effective->attempt_max_ms / 1000);
 }
 
-/* {"results":[...], without its end. retries: as they were before */
-static void put_results(struct call *c, const struct settle_body *body, const enum err *results,
-                        const uint8_t *retries) {
-    uint8_t retries_now[LIMIT_BATCH];
-    read_retries(c, body, retries_now);
+/* {"results":[...], without its end. */
+static void put_results(struct call *c, const struct settle_batch *batch) {
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     json_name(&w, "results");
     json_begin(&w, '[');
-    for (size_t i = 0; i < body->count; i++) {
+    for (size_t i = 0; i < batch->body.count; i++) {
+        const struct settle *item = &batch->body.items[i];
+        const struct item_outcome *outcome = &batch->outcomes[i];
         json_begin(&w, '{');
-        view_number(&w, "id", body->items[i].id);
-        if (body->items[i].action == SETTLE_EXTEND)
+        view_number(&w, "id", item->id);
+        if (item->action == SETTLE_EXTEND)
             put_time_limit(c, &w);
-        if (results[i] == OK) {
-            enum state state = state_after(c, &body->items[i]);
-            view_str(&w, "status", state_name(state));
-            if (state == STATE_PENDING && body->items[i].action == SETTLE_FAIL &&
-                retries[i] == retries_now[i]) {
-                json_name(&w, "counted");
-                json_put_bool(&w, false);
-            }
+        if (outcome->error == OK) {
+            view_str(&w, "status", state_name(outcome->state));
         } else {
             json_name(&w, "error");
-            problem_write(problem_of_item(&body->items[i], results[i]), &w);
+            problem_write(problem_of_item(item, outcome->error), &w);
+        }
+        if (outcome->is_uncounted) {
+            json_name(&w, "counted");
+            json_put_bool(&w, false);
         }
         json_end(&w, '}');
     }
     json_end(&w, ']');
 }
 
-static bool prefetch_items(struct call *c, const struct settle_body *body) {
-    for (size_t i = 0; i < body->count && !c->comes_again; i++)
-        c->comes_again =
-            !engine_prefetch_settle(c->service->engine, body->items[i].id, body->items[i].action);
+static bool prefetch_items(struct call *c, const struct settle_batch *batch) {
+    const struct settle *items = batch->body.items;
+    for (size_t i = batch->settled; i < batch->body.count && !c->comes_again; i++)
+        c->comes_again = !engine_prefetch_settle(c->service->engine, items[i].id, items[i].action);
     return !c->comes_again;
 }
 
-static void settle_many(struct call *c, struct settle_body *body) {
-    struct api *api = c->api;
-    const bool wants_messages = body->has_claim || call_reclaim_id(c).n > 0;
-    if (!prefetch_items(c, body) || (wants_messages && !claim_prepare(c, &body->claim.claim)))
+static void settle_many(struct call *c, struct settle_batch *batch) {
+    struct claim_body *claim = &batch->body.claim;
+    const bool wants_messages = batch->body.has_claim || call_reclaim_id(c).n > 0;
+    if (!prefetch_items(c, batch) || (wants_messages && !claim_prepare(c, &claim->claim)) ||
+        !settle_items(c, batch))
         return;
-    uint8_t retries[LIMIT_BATCH];
-    read_retries(c, body, retries);
-    if (body->count > 0) {
-        enum err e =
-            engine_settle(call_engine(c), c->now, c->queue, body->items, body->count, api->results);
-        if (e != OK) {
-            reply_error(&c->reply, e);
-            return;
-        }
-    }
-    put_results(c, body, api->results, retries);
+    put_results(c, batch);
     if (wants_messages)
-        claim_or_wait(c, &body->claim, CLAIM_AFTER_SETTLE);
+        claim_or_wait(c, claim, CLAIM_AFTER_SETTLE);
     else
         buf_add_byte(c->reply.body, '}');
 }
 
 void handle_settle(struct call *c) {
+    if (c->reading != NULL && c->reading->settle != NULL) {
+        settle_many(c, c->reading->settle);
+        return;
+    }
     const struct json *json;
     if (!call_body(c, true, &json))
         return;
-    settle_body_read(&c->api->settle, json, &c->api->errors);
+    struct settle_batch *batch = &c->api->settle;
+    if (c->reading != NULL) /* it may take several iterations */
+        batch = c->reading->settle = mem_alloc(sizeof *batch);
+    batch->settled = 0;
+    settle_body_read(&batch->body, json, &c->api->errors);
     if (call_is_valid(c))
-        settle_many(c, &c->api->settle);
+        settle_many(c, batch);
 }

@@ -1,8 +1,13 @@
 """POST /queues/{queue}/settle: many at once, and the next claim in the same call."""
 import json
+import socket
+import struct
 import time
 
+import pytest
+
 from lib.client import at, strict_json
+from lib.observe import eventually
 from lib.raw import Raw, request
 
 
@@ -182,3 +187,31 @@ def test_a_thousand_items(queue):
     assert [r["id"] for r in reply["results"]] == ids and all(r["status"] == "succeeded" for r in reply["results"])
     assert reply["messages"] == []
     assert queue.counts() == {"pending": 0, "ready": 0, "processing": 0, "parked": 0, "dead": 0, "succeeded": 1000, "discarded": 0, "held": 0}
+
+
+@pytest.mark.parametrize("policy,is_divided", [({}, True), ({"order": "batch", "rewind": True}, False)])
+def test_others_are_served_within_a_large_request_unless_the_queue_rewinds(live, live_queue, policy, is_divided):
+    """Only then can a waiting claim take the first item's message before the request's own claim does."""
+    live_queue.put(**policy)
+    live_queue.batch([{"payload": str(i)} for i in range(500)])
+    first, *failing, last = live_queue.claim_many(500)
+    trace = "java.lang.IllegalStateException: no rate\n" + "".join(f"\tat shop.Step{i}.run(Step{i}.java:{i})\n" for i in range(100))
+    items = [{"id": first["id"], "action": "release"},
+             *({"id": m["id"], "action": "fail", "permanent": True, "detail": trace} for m in failing),
+             {"id": last["id"], "action": "release"}]
+    with Raw(live) as waiter:
+        send(waiter, live_queue, [], count=10)
+        reply = live_queue.settle(items, claim={"count": 10})
+    assert reply["results"] == [{"id": item["id"], "status": "dead" if "detail" in item else "pending"} for item in items]
+    assert [m["id"] for m in reply["messages"]] == ([last["id"]] if is_divided else [first["id"], last["id"]])
+
+
+def test_a_large_request_may_be_abandoned(live, live_queue):
+    live_queue.batch([{"payload": str(i)} for i in range(500)])
+    items = [{"id": m["id"], "action": "fail", "permanent": True, "detail": "at Step.run\n" * 300} for m in live_queue.claim_many(500)]
+    with Raw(live) as raw:
+        raw.send(request("POST", live_queue.path + "/settle", json.dumps({"items": items}).encode()))
+        eventually(lambda: live_queue.counts()["dead"] > 0)
+        raw.s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    live_queue.settle(items)
+    assert live_queue.counts()["dead"] == 500
