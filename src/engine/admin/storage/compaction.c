@@ -2,6 +2,7 @@
  * goes (L5). Records of state need no look: whatever they say of a living message is in its image
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/admin/storage/evacuation.h"
+#include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
 #include "engine/store/lineage.h"
@@ -40,9 +41,12 @@ static void trim_audit(struct engine *e) {
 
 enum step_end { STEP_SPENT, STEP_EMPTIED, STEP_AWAITS_READ, STEP_AWAITS_REPAIR, STEP_NO_ROOM };
 
-/* Subtracts the bytes of the records that it handles from *budget. */
-static enum step_end relocate_records(struct engine *e, int64_t *budget) {
+/* Subtracts the bytes of the records that it handles from *budget. The end of its time slice may leave `optional_bytes` of that. */
+static enum step_end relocate_records(struct engine *e, int64_t *budget, int64_t optional_bytes) {
+    struct time_budget time = engine_budget(e);
     while (*budget > 0 && evacuation_prepare(e, budget)) {
+        if (!budget_take(&time, COST_READ) && *budget < optional_bytes)
+            break;
         struct any_record r;
         if (!evacuation_peek(e, &r)) {
             if (!evacuation_finish(e))
@@ -121,8 +125,7 @@ static size_t pace(struct engine *e) {
     e->clean_end_seen = log_end(e->log);
     if (appended > LIMIT_CLEAN_BYTES / CLEAN_PACE)
         return (size_t)MAX(LIMIT_CLEAN_BYTES, MIN(2 * appended, CLEAN_STEP_MAX));
-    size_t bytes = (size_t)appended * CLEAN_PACE;
-    return bytes > CLEAN_STEP_MIN ? bytes : CLEAN_STEP_MIN;
+    return (size_t)appended * CLEAN_PACE;
 }
 
 void engine_keep_succeeded(struct engine *e, unsigned percent) {
@@ -146,18 +149,21 @@ unsigned engine_proposed_compaction_ratio(const struct engine *e) {
                                                                                     : 0;
 }
 
-/* Compacts about `bytes` of the oldest segment. False if it has to wait. */
+/* Compacts about `bytes` of the oldest segment, to keep up with the writers, and up to CLEAN_STEP_MIN if its time slice allows.
+ * False if it has to wait. */
 static bool compact(struct engine *e, size_t bytes) {
-    int64_t budget = (int64_t)bytes;
+    int64_t budget = (int64_t)MAX(bytes, CLEAN_STEP_MIN);
+    const int64_t optional_bytes = budget - (int64_t)bytes;
     e->cleaning = true;
     log_clean_step_begin(e->log);
-    enum step_end end = relocate_records(e, &budget);
+    enum step_end end = relocate_records(e, &budget, optional_bytes);
     log_clean_step_end(e->log);
     if (end == STEP_EMPTIED && !end_segment(e))
         end = STEP_NO_ROOM;
     e->clean_end_seen = log_end(e->log);
-    if (end == STEP_AWAITS_READ && budget > 0) /* pace() grants it again */
-        e->clean_end_seen -= (uint64_t)budget / 2;
+    const int64_t owed = budget - optional_bytes;
+    if (end == STEP_AWAITS_READ && owed > 0) /* pace() grants it again */
+        e->clean_end_seen -= (uint64_t)owed / (owed > LIMIT_CLEAN_BYTES ? 2 : CLEAN_PACE);
     e->clean_frames_seen = log_stats(e->log).frames;
     log_set_stalled(e->log, end == STEP_NO_ROOM && !log_is_dropping(e->log));
     return end == STEP_SPENT || end == STEP_EMPTIED;
