@@ -401,8 +401,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b) {
             c->loop->on_input(c->loop->on_input_ctx);
     } else if (n == UV_ENOBUFS) {
         conn_update_reading(c);
-    } else if (n == UV_EOF) {
-        c->reading = false; /* libuv has stopped by itself */
+    } else if (n == UV_EOF || (n < 0 && c->time.is_waiting)) { /* a reset waits behind that input */
+        c->reading = false;                                    /* libuv has stopped by itself */
         c->has_end = true;
         hear_end(c);
     } else if (n < 0) {

@@ -274,61 +274,65 @@ static void gathers_a_big_request(void) {
     CHECK_EQ(w.in_most, 5000000);
 }
 
-/* Echoes one byte in each time slice. */
-static void echo_slowly(struct conn *c) {
+/* Takes one byte in each time slice. */
+static void read_slowly(struct conn *c) {
     world_of(c)->readable++;
-    buf_add_span(conn_out(c), span_of(conn_in(c).p, 1));
     conn_consume(c, 1);
-    conn_flush(c);
     while (conn_in(c).n > 0 && !conn_yield(c))
         continue;
 }
 
-static void use_slow_echo(struct world *w) {
+static void use_slow_reader(struct world *w) {
     static struct protocol slow;
     slow = test_protocol;
-    slow.readable = echo_slowly;
+    slow.readable = read_slowly;
     conn_set_protocol(w->conn, &slow);
 }
 
-static int dial_slow_echo(struct world *w) {
+static int send_to_slow_reader(struct world *w) {
+    static const char input[100];
     int fd = dial(w);
     CHECK(wait_for(&w->opened, 1));
-    command(w, use_slow_echo);
+    command(w, use_slow_reader);
+    send_all(fd, input, sizeof input);
+    CHECK(wait_for(&w->readable, 1));
     return fd;
 }
 
-static void yielding_client(struct world *w) {
-    int fd = dial_slow_echo(w);
-    char text[12] = "";
-    send_all(fd, "0123456789", 10);
-    shutdown(fd, SHUT_WR);
-    CHECK_EQ(receive_all(fd, text, 11), 10);
-    CHECK(strcmp(text, "0123456789") == 0);
+static void close_early(struct world *w) {
+    close(send_to_slow_reader(w));
+    CHECK(wait_for(&w->closed, 1));
+}
+
+static void reset_early(struct world *w) {
+    reset_and_close(send_to_slow_reader(w));
+    CHECK(wait_for(&w->closed, 1));
+}
+
+static void input_that_waits_for_a_slice_outlasts_its_peer(void) {
+    struct world closed = {.close_in = IN_ENDED}, reset = {.close_in = IN_ENDED};
+    with_server(&closed, "127.0.0.1", 65536, close_early);
+    CHECK_EQ(closed.readable, 100);
+    with_server(&reset, "127.0.0.1", 65536, reset_early);
+    CHECK_EQ(reset.readable, 100);
+}
+
+static void close_slow_reader(struct world *w) {
+    if (w->conn != NULL)
+        conn_close(w->conn, CLOSE_LIMIT);
+}
+
+static void get_closed_early(struct world *w) {
+    int fd = send_to_slow_reader(w);
+    command(w, close_slow_reader);
+    const int readable = w->readable;
+    command(w, resume); /* takes another iteration */
+    CHECK_EQ(w->readable, readable);
     close(fd);
-    CHECK(wait_for(&w->closed, 1));
 }
 
-static void the_end_follows_the_input_that_waits_for_a_slice(void) {
-    struct world w = {0};
-    with_server(&w, "127.0.0.1", 65536, yielding_client);
-    CHECK_EQ(w.readable, 10);
-    CHECK_EQ(w.ended, 1);
-}
-
-static void resetting_client(struct world *w) {
-    static const char input[60000];
-    int fd = dial_slow_echo(w);
-    send_all(fd, input, sizeof input);
-    CHECK(wait_for(&w->readable, 2));
-    reset_and_close(fd);
-    CHECK(wait_for(&w->closed, 1));
-}
-
-static void a_reset_ends_the_wait_for_a_slice(void) {
-    struct world w = {0};
-    with_server(&w, "127.0.0.1", 65536, resetting_client);
-    CHECK(w.readable < 60000);
+static void closing_ends_the_wait_for_a_slice(void) {
+    with_server(&(struct world){0}, "127.0.0.1", 65536, get_closed_early);
 }
 
 int main(void) {
@@ -345,7 +349,7 @@ int main(void) {
     RUN(a_half_open_peer_gets_its_reply);
     RUN(unread_input_has_a_maximum);
     RUN(gathers_a_big_request);
-    RUN(the_end_follows_the_input_that_waits_for_a_slice);
-    RUN(a_reset_ends_the_wait_for_a_slice);
+    RUN(input_that_waits_for_a_slice_outlasts_its_peer);
+    RUN(closing_ends_the_wait_for_a_slice);
     return check_done();
 }
