@@ -143,8 +143,11 @@ static void on_serving_turn(struct serve *v) {
         loop_again(v->service.loop);
     if (engine_evict(v->service.engine))
         loop_again(v->service.loop);
-    if (engine_clean(v->service.engine))
+    if (engine_clean(v->service.engine)) {
         loop_again(v->service.loop);
+        if (engine_compaction_is_behind(v->service.engine))
+            time_share_hold(share);
+    }
     commits_turn(&v->commits, v->service.draining, v->service.is_streamed);
     log_prefetch_turn(v->service.log, loop_now(v->service.loop));
     v->service.is_streamed = false;

@@ -32,6 +32,8 @@ int64_t engine_tick(struct engine *e, int64_t now);
 /* Carries live records of the oldest segment forward, a bounded amount; true when it should be
  * called again next turn. */
 bool engine_clean(struct engine *e);
+/* True if its steps have not kept up with the writers. */
+bool engine_compaction_is_behind(const struct engine *e);
 
 /* One bounded step of assigning older dead letters to their source queues; true as for engine_clean. */
 bool engine_upgrade_letters(struct engine *e);

@@ -39,8 +39,8 @@ static void on_prepare(uv_prepare_t *handle) {
         l->on_turn(l->on_turn_ctx);
     l->ends = 0;
     /* Busy connections come last, so that they do not delay what the hook has begun for the others. */
-    const bool has_resumed = time_share_advance(&l->time_share);
-    if (has_resumed || l->again || l->ready != NULL) {
+    const bool were_waiting = time_share_advance(&l->time_share);
+    if (were_waiting || l->again || l->ready != NULL) {
         l->again = false;
         uv_idle_start(&l->idle, on_idle);
     }

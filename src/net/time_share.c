@@ -27,12 +27,16 @@ void time_share_begin(struct time_share *s, struct time_account *a) {
     a->iteration = s->iteration;
 }
 
+static bool is_light(const struct time_account *a) {
+    return a->load_us <= LIGHT_LOAD_MAX_US;
+}
+
 static void charge(struct time_share *s, struct time_account *a) {
     const int64_t elapsed_us = s->now_us() - a->checked_us;
     a->checked_us += elapsed_us;
     a->used_us += elapsed_us;
     a->load_us = MIN(a->load_us + elapsed_us, LOAD_MAX_US);
-    if (a->load_us > LIGHT_LOAD_MAX_US)
+    if (!is_light(a))
         return;
     s->light_us += elapsed_us;
     s->contended_until_us = a->checked_us + CONTENTION_US;
@@ -40,7 +44,7 @@ static void charge(struct time_share *s, struct time_account *a) {
 
 bool time_share_is_spent(struct time_share *s, struct time_account *a) {
     charge(s, a);
-    return a->used_us >= s->slice_us;
+    return a->used_us >= s->slice_us || (s->is_holding && !is_light(a));
 }
 
 void time_share_end(struct time_share *s, struct time_account *a) {
@@ -65,15 +69,28 @@ void time_share_cancel(struct time_share *s, struct time_account *a) {
     s->waiting_count--;
 }
 
-bool time_share_advance(struct time_share *s) {
-    const int64_t now_us = s->now_us();
+void time_share_hold(struct time_share *s) {
+    s->wants_hold = true;
+}
+
+static void begin_iteration(struct time_share *s, int64_t now_us) {
+    const bool is_contended = now_us < s->contended_until_us;
     /* If many light clients make the iterations long, a fixed slice would leave almost no time for other work. */
-    const int64_t short_us = MIN(MAX(s->light_us, SLICE_SHORT_US), SLICE_LONG_US);
-    s->slice_us = now_us < s->contended_until_us ? short_us : SLICE_LONG_US;
+    s->slice_us =
+        is_contended ? MIN(MAX(s->light_us, SLICE_SHORT_US), SLICE_LONG_US) : SLICE_LONG_US;
+    s->is_holding = s->wants_hold && is_contended && now_us - s->unheld_us < SLICE_HOLD_MAX_US;
+    if (!s->is_holding)
+        s->unheld_us = now_us;
+    s->wants_hold = false;
     s->light_us = 0;
     s->iteration++;
+}
 
-    const unsigned count = MIN(s->waiting_count, SLICES_RESUMED_MAX);
+bool time_share_advance(struct time_share *s) {
+    const int64_t now_us = s->now_us();
+    const unsigned waiting_count = s->waiting_count;
+    begin_iteration(s, now_us);
+    const unsigned count = s->is_holding ? 0 : MIN(waiting_count, SLICES_RESUMED_MAX);
     for (unsigned i = 0; i < count && s->waiting_count > 0; i++) {
         struct time_account *a = TAILQ_FIRST(&s->waiting);
         time_share_cancel(s, a);
@@ -81,5 +98,5 @@ bool time_share_advance(struct time_share *s) {
         a->checked_us = now_us;
         a->resume(a);
     }
-    return count > 0;
+    return waiting_count > 0;
 }

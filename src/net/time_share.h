@@ -13,6 +13,7 @@ enum {
     SLICE_SHORT_US = 500,
     SLICE_LONG_US = 2000,
     SLICES_RESUMED_MAX = 4, /* waiting accounts in one iteration */
+    SLICE_HOLD_MAX_US = 25000,
 };
 
 /* The time of one connection or queue. Embedded in its owner, and initially zero. */
@@ -32,6 +33,8 @@ struct time_share {
     int64_t slice_us;
     int64_t light_us;           /* used by light clients in this iteration */
     int64_t contended_until_us; /* the slices are short until then */
+    bool wants_hold, is_holding;
+    int64_t unheld_us; /* the start of the last iteration without a hold */
     TAILQ_HEAD(, time_account) waiting;
     unsigned waiting_count;
 };
@@ -49,5 +52,9 @@ void time_share_wait(struct time_share *s, struct time_account *a);
 /* Does nothing unless it waits. */
 void time_share_cancel(struct time_share *s, struct time_account *a);
 
-/* Begins the next iteration, and resumes the accounts whose turn it is. True if there were any. */
+/* For background work that has to catch up with the busy accounts: while slices are short, those get none in the next iteration.
+ * They still get one after SLICE_HOLD_MAX_US. */
+void time_share_hold(struct time_share *s);
+
+/* Begins the next iteration, and resumes the accounts whose turn it is. True if any were waiting. */
 bool time_share_advance(struct time_share *s);

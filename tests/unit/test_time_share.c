@@ -115,6 +115,32 @@ static void many_light_clients_leave_time_for_a_busy_one(void) {
     CHECK(busy.items_done * ITEM_US >= 100 * SLICE_LONG_US);
 }
 
+/* Returns the busy client's time within a second in which background work takes a slice of each iteration, and asks for a hold. */
+static int64_t time_beside_a_hold(bool has_light_client) {
+    struct client busy = {0}, light = {0};
+    begin();
+    receive(&busy, INT32_MAX);
+    (void)run_for(200000, NULL);
+    busy.items_done = busy.gap_max_us = 0;
+    for (const int64_t end_us = clock_us + 1000000; clock_us < end_us;) {
+        if (has_light_client && clock_us - light.served_us >= 5000) {
+            receive(&light, 4);
+            CHECK_EQ(light.items_left, 0);
+        }
+        clock_us += share.slice_us;
+        time_share_hold(&share);
+        CHECK(time_share_advance(&share));
+    }
+    CHECK(busy.gap_max_us <= SLICE_HOLD_MAX_US + SLICE_LONG_US);
+    return busy.items_done * ITEM_US;
+}
+
+static void a_hold_slows_a_busy_client_only_beside_a_light_one_and_never_starves_it(void) {
+    CHECK(time_beside_a_hold(false) >= 490000);
+    const int64_t held_us = time_beside_a_hold(true);
+    CHECK(held_us >= 15000 && held_us <= 25000);
+}
+
 static void a_cancelled_account_is_not_resumed(void) {
     struct client closed = {0};
     begin();
@@ -130,6 +156,7 @@ int main(void) {
     RUN(steady_work_in_small_pieces_is_not_light);
     RUN(no_busy_client_starves_and_a_light_one_waits_for_few_of_them);
     RUN(many_light_clients_leave_time_for_a_busy_one);
+    RUN(a_hold_slows_a_busy_client_only_beside_a_light_one_and_never_starves_it);
     RUN(a_cancelled_account_is_not_resumed);
     return check_done();
 }

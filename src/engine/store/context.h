@@ -141,6 +141,7 @@ struct engine {
     bool cleaning;
     unsigned compaction_ratio;
     uint64_t clean_end_seen;    /* log_end at the last step: the pace follows what was appended */
+    uint64_t clean_backlog;     /* bytes of that pace that are not handled yet */
     uint64_t clean_frames_seen; /* frames in the log's statistics after the last step */
     uint64_t segments_left;     /* to compact before giving up, unless something else is written */
     /* storage/evacuation.c */

@@ -19,6 +19,7 @@
 
 #define CLEAN_STEP_MIN ((size_t)32 * 1024)
 #define CLEAN_STEP_MAX ((size_t)8 * 1024 * 1024)
+#define CLEAN_DEFERRED_MAX ((size_t)2 * 1024 * 1024) /* of the backlog, left to later time slices */
 #define CLEAN_PACE 4 /* bytes of records handled for each byte appended since the last step */
 #define PROPOSED_RATIO 6
 #define MESSAGE_KEPT ((size_t)1024 * 1024) /* memory of a larger one goes at the end of the turn */
@@ -119,7 +120,7 @@ static bool may_begin_segment(const struct engine *e) {
     return !log_is_dropping(e->log) || log_room(e->log) > 3 * log_frame_bytes_max(e->log);
 }
 
-/* A step may exceed LIMIT_CLEAN_BYTES only after an iteration that was long itself. */
+/* The bytes that keep it up with the writers. They exceed LIMIT_CLEAN_BYTES only after an iteration that was long itself. */
 static size_t pace(struct engine *e) {
     uint64_t appended = log_end(e->log) - e->clean_end_seen;
     e->clean_end_seen = log_end(e->log);
@@ -149,21 +150,21 @@ unsigned engine_proposed_compaction_ratio(const struct engine *e) {
                                                                                     : 0;
 }
 
-/* Compacts about `bytes` of the oldest segment, to keep up with the writers, and up to CLEAN_STEP_MIN if its time slice allows.
- * False if it has to wait. */
-static bool compact(struct engine *e, size_t bytes) {
-    int64_t budget = (int64_t)MAX(bytes, CLEAN_STEP_MIN);
-    const int64_t optional_bytes = budget - (int64_t)bytes;
+/* A step lasts for one time slice, and longer for the part of the backlog that cannot wait. False if it has to wait. */
+static bool compact(struct engine *e, uint64_t backlog, bool is_urgent) {
+    const bool may_defer = !is_urgent && engine_budget(e).pool != NULL;
+    const uint64_t required = backlog - (may_defer ? MIN(backlog, CLEAN_DEFERRED_MAX) : 0);
+    const uint64_t bytes = MAX(backlog, CLEAN_STEP_MIN);
+    int64_t budget = (int64_t)bytes;
     e->cleaning = true;
     log_clean_step_begin(e->log);
-    enum step_end end = relocate_records(e, &budget, optional_bytes);
+    enum step_end end = relocate_records(e, &budget, (int64_t)(bytes - required));
     log_clean_step_end(e->log);
     if (end == STEP_EMPTIED && !end_segment(e))
         end = STEP_NO_ROOM;
     e->clean_end_seen = log_end(e->log);
-    const int64_t owed = budget - optional_bytes;
-    if (end == STEP_AWAITS_READ && owed > 0) /* pace() grants it again */
-        e->clean_end_seen -= (uint64_t)owed / (owed > LIMIT_CLEAN_BYTES ? 2 : CLEAN_PACE);
+    if (end == STEP_SPENT || end == STEP_AWAITS_READ)
+        e->clean_backlog = backlog - MIN(backlog, (uint64_t)((int64_t)bytes - budget));
     e->clean_frames_seen = log_stats(e->log).frames;
     log_set_stalled(e->log, end == STEP_NO_ROOM && !log_is_dropping(e->log));
     return end == STEP_SPENT || end == STEP_EMPTIED;
@@ -174,7 +175,9 @@ static bool clean_step(struct engine *e) {
         buf_release(&e->message);
     if (log_is_behind(e->log, LOG_WRITER_COMPACTION))
         return false;
-    size_t bytes = pace(e);
+    const size_t paced = pace(e);
+    const uint64_t backlog = MIN(e->clean_backlog + paced, CLEAN_STEP_MAX);
+    e->clean_backlog = 0;
     bool is_urgent = space_is_urgent(e);
     bool blocks_recovery = log_has_structural_damage(e->log);
     if (!e->cleaning && !is_urgent && !blocks_recovery && !is_due(e)) {
@@ -190,7 +193,11 @@ static bool clean_step(struct engine *e) {
         log_roll(e->log); /* all garbage is in the segment that is being written */
     if (!log_can_clean(e->log) || !(e->cleaning || may_begin_segment(e)))
         return false;
-    return compact(e, is_urgent ? MAX(LIMIT_CLEAN_BYTES, bytes) : bytes);
+    return compact(e, is_urgent ? MAX(LIMIT_CLEAN_BYTES, backlog) : backlog, is_urgent);
+}
+
+bool engine_compaction_is_behind(const struct engine *e) {
+    return e->clean_backlog > 0;
 }
 
 bool engine_clean(struct engine *e) {
