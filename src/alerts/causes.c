@@ -115,7 +115,8 @@ static bool is_announced(const struct causes *c, const struct group_view *g) {
     int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
     if ((c->kind == ALERT_NEW_GROUP) == (g->regressed_at == 0) && at > 0)
         at = MAX(at, g->announce_at);
-    if (g->announce_at != 0 && g->total + g->count == 0) /* late errors moved all its deaths */
+    /* Late errors moved all its deaths, or it has only cancelled messages. */
+    if ((g->announce_at != 0 || g->reason == REASON_MANUAL) && g->total + g->count == 0)
         return false;
     return at >= c->since && at < c->until && at > 0;
 }

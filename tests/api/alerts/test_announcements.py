@@ -37,6 +37,16 @@ def test_each_cause_is_announced_once_within_a_minute(serve, endpoint, is_defaul
     assert len(raised(client)) == 2
 
 
+def test_a_cancelled_message_is_no_new_cause(serve, endpoint):
+    client = serve(*default(alert(endpoint, "json", "new_group")))
+    queue = client.queue("orders")
+    assert client.call("DELETE", f"{queue.path}/messages/{queue.enqueue('x', delay_seconds=3600)['id']}").status == 200
+    advance(client, 120)
+    fail(queue, error_class="First")
+    advance(client, 120)
+    assert announced(client) == [["First"]]
+
+
 def test_a_kill_directly_after_the_first_failure_of_a_queue(start, endpoint):
     client = Client(start("--alerts-private", *default(alert(endpoint, "json", "new_group")), test_clock=False))
     fail(client.queue("orders"))
