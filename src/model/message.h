@@ -119,7 +119,7 @@ enum result_kind {
     RESULT_STORED = 1,
     RESULT_TOO_LARGE = 2,
     RESULT_DISK_FULL = 3,
-    /* A newer message with its uid had not succeeded by then, so the acknowledgement says nothing about the job. */
+    /* It was forwarded, or a newer message with its uid had not succeeded by then, so this success says nothing about the job. */
     RESULT_SUPERSEDED = 4,
     RESULT_LOST,
     RESULT_MASKED,

@@ -63,7 +63,9 @@ static struct lines recommend(const struct setup *s) {
         {.name = "default.objectives.dead_share",
          .value = "5%",
          .replaces = {"objectives-default"},
-         .comment = "Page if more than this share of a queue's messages die."},
+         .comment =
+             "Page once ten more of a queue's messages have died than this share allows. Give a queue\n"
+             "# with rare or precious jobs its own share of 0, so that one death pages."},
         {.name = "pager",
          .value = s->pager,
          .example = "pagerduty:KEY",
