@@ -30,6 +30,7 @@ SEPARATE_DRILLS = {
     "Protocol | Other AMQP 1.0 clients": ("test_jms.py", "1 with Qpid JMS"),
     "Source | `pulsar`": ("test_own_retries_attached.py", "5 to 7"),
     "Feature | Circuit breaker": ("test_breaker.py", "3"),
+    "Feature | `nixie init`": ("test_recommended.py", "1 to 5, 11 to 13 with Python, Celery, boto3"),
     "Feature | Continuous backup": ("test_lost_machine.py", "14, the loss of a machine"),
 }
 
