@@ -481,9 +481,7 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
         if (end > in->done && end < in->count &&
             may_share_letter(&plans[end - 1].lineage, &in->items[end - 1], &in->items[end]))
             break;
-        /* Only masks and `group_by` open a payload. */
-        if (in->is_budgeted && end < in->count && f.queue->extensions &&
-            !budget_take(budget, COST_READ) && end > in->done)
+        if (in->is_budgeted && end < in->count && !budget_take(budget, COST_READ) && end > in->done)
             break;
         size_t next = end < in->count ? plan_item(&f, &in->items[end], &plans[end]) +
                                             position_bytes(&f, in->items[end].checkpoint)
