@@ -194,7 +194,7 @@ static void drop_unread(struct conn *c) {
 
 /* Shows the protocol its input, and keeps what it leaves. */
 static void offer(struct conn *c) {
-    if (c->unread.n > 0 && !is_held(c) && !c->failed && !c->time.is_waiting) {
+    if (c->unread.n > 0 && !is_held(c) && !c->time.is_waiting) {
         time_share_begin(&c->loop->time_share, &c->time);
         c->offering = true;
         c->protocol->readable(c);
@@ -345,10 +345,22 @@ static void offer_buffered(struct conn *c) {
         conn_update_reading(c);
 }
 
+/* What the peer sent before it left still counts, for as long as the protocol keeps taking it. */
+static void close_failed(struct conn *c) {
+    const size_t unread = c->unread.n;
+    if (c->reason == CLOSE_PEER && !c->finishing)
+        offer_buffered(c);
+    if (c->closing || c->time.is_waiting)
+        return;
+    if (c->unread.n < unread)
+        conn_schedule(c);
+    else if (may_end(c))
+        conn_close(c, c->reason);
+}
+
 static void pump(struct conn *c) {
     if (c->failed) {
-        if (may_end(c))
-            conn_close(c, c->reason);
+        close_failed(c);
         return;
     }
     if (c->has_end)
@@ -363,7 +375,11 @@ static void pump(struct conn *c) {
 
 static void on_slice(struct time_account *a) {
     struct conn *c = (struct conn *)(void *)((char *)a - offsetof(struct conn, time));
-    if (!c->failed && !c->finishing)
+    if (c->failed) {
+        close_failed(c);
+        return;
+    }
+    if (!c->finishing)
         offer_buffered(c);
     if (c->has_end)
         conn_schedule(c);
@@ -401,15 +417,14 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b) {
             c->loop->on_input(c->loop->on_input_ctx);
     } else if (n == UV_ENOBUFS) {
         conn_update_reading(c);
-    } else if (n == UV_EOF || (n < 0 && c->time.is_waiting)) { /* a reset waits behind that input */
-        c->reading = false;                                    /* libuv has stopped by itself */
+    } else if (n == UV_EOF) {
+        c->reading = false; /* libuv has stopped by itself */
         c->has_end = true;
         hear_end(c);
     } else if (n < 0) {
         c->reason = c->finishing ? c->reason : conn_reason_of((int)n);
         c->failed = true;
-        if (may_end(c))
-            conn_close(c, c->reason);
+        close_failed(c);
     }
 }
 

@@ -55,7 +55,7 @@ struct conn {
     bool ended;     /* the peer will send no more */
     bool has_end;   /* the same, but it was not yet told: see may_end */
     bool active;    /* since the last sweep */
-    bool failed;    /* writing failed; closed before the loop waits */
+    bool failed;    /* the socket is broken; closed once its input is handled */
     bool finishing;
     bool tls_ended; /* nothing more can be encrypted */
     bool ending;    /* our end is to be sent behind the output */

@@ -274,9 +274,11 @@ static void gathers_a_big_request(void) {
     CHECK_EQ(w.in_most, 5000000);
 }
 
-/* Takes one byte in each time slice. */
+/* Takes one byte in each time slice, and may answer it. */
 static void read_slowly(struct conn *c) {
     world_of(c)->readable++;
+    buf_add_span(conn_out(c), span_of(conn_in(c).p, world_of(c)->reply_bytes));
+    conn_flush(c);
     conn_consume(c, 1);
     while (conn_in(c).n > 0 && !conn_yield(c))
         continue;
@@ -315,6 +317,9 @@ static void input_that_waits_for_a_slice_outlasts_its_peer(void) {
     CHECK_EQ(closed.readable, 100);
     with_server(&reset, "127.0.0.1", 65536, reset_early);
     CHECK_EQ(reset.readable, 100);
+    struct world answered = {.close_in = IN_ENDED, .reply_bytes = 1}; /* its writes fail */
+    with_server(&answered, "127.0.0.1", 65536, reset_early);
+    CHECK_EQ(answered.readable, 100);
 }
 
 static void close_slow_reader(struct world *w) {
