@@ -183,6 +183,8 @@ void handle_fail(struct call *c);
 void handle_release(struct call *c);
 void handle_extend(struct call *c);
 void handle_settle(struct call *c);
+/* For a request whose client has left between two time slices: settles its remaining items. */
+void settle_batch_abandon(struct api *api, const struct settle_batch *batch);
 void handle_error_report(struct call *c);
 
 /* letter.c: one dead letter */

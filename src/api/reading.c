@@ -119,7 +119,10 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
 }
 
 static void on_closed_before_retry(struct later *l) {
-    reading_free(reading_of(l));
+    struct reading *r = reading_of(l);
+    if (r->settle != NULL)
+        settle_batch_abandon(r->api, r->settle);
+    reading_free(r);
 }
 
 void reading_come_again(struct reading *r) {

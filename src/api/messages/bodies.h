@@ -78,6 +78,8 @@ struct item_outcome {
 struct settle_batch {
     struct settle_body body;
     size_t settled;
+    uint8_t queue[LIMIT_QUEUE_NAME]; /* only while it waits for a time slice */
+    size_t queue_bytes;
     struct item_outcome outcomes[LIMIT_BATCH];
 };
 

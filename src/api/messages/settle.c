@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/prefetch.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 enum { ITEMS_PER_YIELD = 4 }; /* of a large request, between two readings of the clock */
@@ -123,10 +124,22 @@ static bool settle_items(struct call *c, struct settle_batch *batch) {
         if (!settle_next(c, batch, MIN(step, batch->body.count - batch->settled)))
             return false;
         c->comes_again = batch->settled < batch->body.count && reading_yield(c->reading);
-        if (c->comes_again)
+        if (c->comes_again) {
+            memcpy(batch->queue, c->queue.p, c->queue.n);
+            batch->queue_bytes = c->queue.n;
             return false;
+        }
     }
     return true;
+}
+
+void settle_batch_abandon(struct api *api, const struct settle_batch *batch) {
+    struct service *s = api->service;
+    if (batch->settled == 0 || batch->settled == batch->body.count || s->draining)
+        return;
+    (void)!engine_settle(s->engine, service_now(s), span_of(batch->queue, batch->queue_bytes),
+                         &batch->body.items[batch->settled], batch->body.count - batch->settled,
+                         api->results);
 }
 
 /* Tells a worker of a time limit that was set after its claim. */

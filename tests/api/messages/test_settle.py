@@ -206,12 +206,13 @@ def test_others_are_served_within_a_large_request_unless_the_queue_rewinds(live,
     assert [m["id"] for m in reply["messages"]] == ([last["id"]] if is_divided else [first["id"], last["id"]])
 
 
-def test_a_large_request_may_be_abandoned(live, live_queue):
+def test_a_large_request_that_has_begun_outlasts_its_client(live, live_queue):
     live_queue.batch([{"payload": str(i)} for i in range(500)])
     items = [{"id": m["id"], "action": "fail", "permanent": True, "detail": "at Step.run\n" * 300} for m in live_queue.claim_many(500)]
     with Raw(live) as raw:
         raw.send(request("POST", live_queue.path + "/settle", json.dumps({"items": items}).encode()))
-        eventually(lambda: live_queue.counts()["dead"] > 0)
+        deadline = time.monotonic() + 60
+        while live_queue.counts()["dead"] == 0:  # without a pause, to reset it between two slices
+            assert time.monotonic() < deadline
         raw.s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-    live_queue.settle(items)
-    assert live_queue.counts()["dead"] == 500
+    eventually(lambda: live_queue.counts()["dead"] == 500)
