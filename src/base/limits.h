@@ -93,9 +93,11 @@
 #define LIMIT_AMQP_CHANNELS 2047      /* open at once in a connection; 530 */
 #define LIMIT_AMQP_CONSUMERS 10000    /* of a connection; 530 */
 #define LIMIT_AMQP_HEARTBEAT_S 60     /* proposed; what the client answers holds */
-#define AMQP_FRAMES_PER_YIELD 16      /* between two calls of conn_yield, which reads the clock */
-#define LIMIT_AMQP_SETTLE 1000        /* of a channel, in one turn; the rest in the next */
-#define LIMIT_PUBLISH_QUEUES 5000     /* that a publishing goes to in one turn; the same */
+/* Of a connection at once, however fast: a larger burst could fill its consumers' output, and expire */
+#define LIMIT_AMQP_FRAMES 512
+#define AMQP_FRAMES_PER_YIELD 16  /* between two calls of conn_yield, which reads the clock */
+#define LIMIT_AMQP_SETTLE 1000    /* of a channel, in one turn; the rest in the next */
+#define LIMIT_PUBLISH_QUEUES 5000 /* that a publishing goes to in one turn; the same */
 /* Of its copies in one turn, or a single one; the same */
 #define LIMIT_PUBLISH_BYTES (64 * 1024 * 1024)
 #define LIMIT_SUBSCRIPTION_KEYS 100    /* routing keys in one request */

@@ -228,8 +228,9 @@ struct queue *engine_woken(struct engine *e); /* NULL when there is none (any mo
 struct watch_view {
     struct span name;
     const struct effective_policy *policy;
-    uint64_t backlog; /* messages that are ready, or behind the head of their key */
-    bool is_over;     /* more are ready than its length limit allows */
+    uint64_t backlog;  /* messages that are ready, or behind the head of their key */
+    uint64_t arrivals; /* messages that were ever accepted or moved in */
+    bool is_over;      /* more are ready than its length limit allows */
     bool is_deleted;
 };
 struct watch_view engine_watch_view(const struct queue *q);

@@ -7,7 +7,7 @@
 
 static struct rig rig;
 static struct service service;
-static char deliveries[32]; /* the name of the consumer of each message */
+static char deliveries[2048]; /* the name of the consumer of each message */
 
 struct client {
     struct consumer consumer;
@@ -187,11 +187,23 @@ static void a_time_slice_holds_back_only_the_older_backlog(void) {
     end(&k);
 }
 
+static void one_step_delivers_all_new_messages(void) {
+    struct client k;
+    begin();
+    attach(&k, 'k', UINT32_MAX, (struct consumer){0});
+    enqueue(2000);
+    consumers_serve(service.consumers);
+    CHECK_EQ(strlen(deliveries), 2000);
+    memset(deliveries, 0, sizeof deliveries);
+    end(&k);
+}
+
 int main(void) {
     RUN(polls_keep_their_order_and_alternate_with_streams);
     RUN(a_full_consumer_costs_nothing_until_it_is_woken);
     RUN(a_busy_consumer_resumes_when_another_takes_the_isolated_message);
     RUN(a_browser_sees_each_message_once_and_takes_none);
     RUN(a_time_slice_holds_back_only_the_older_backlog);
+    RUN(one_step_delivers_all_new_messages);
     return check_done();
 }

@@ -314,6 +314,7 @@ struct watch_view engine_watch_view(const struct queue *q) {
     return (struct watch_view){.name = span_of(q->name, q->name_bytes),
                                .policy = &q->effective,
                                .backlog = q->ready + q->held - q->parked,
+                               .arrivals = q->ledger.accepted + q->ledger.moved_in,
                                .is_over = queue_is_over(q),
                                .is_deleted = q->dropping || q->deleted_at != 0};
 }

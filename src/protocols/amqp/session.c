@@ -461,7 +461,7 @@ static bool take_next(struct session *s, struct span in) {
 
 /* Works on what has come in. */
 static void run(struct session *s) {
-    for (unsigned frames = 1;; frames++) {
+    for (unsigned frames = 1; frames <= LIMIT_AMQP_FRAMES; frames++) {
         struct span in = conn_in(s->conn);
         if (s->is_done) {
             conn_consume(s->conn, in.n);
@@ -471,16 +471,15 @@ static void run(struct session *s) {
             return;
         if (in.n > 0 && frames % AMQP_FRAMES_PER_YIELD == 0 && conn_yield(s->conn))
             return;
-        if (queue_declare_waits(s, in)) {
-            conn_resume(s->conn); /* retries in the next iteration */
-            return;
-        }
+        if (queue_declare_waits(s, in))
+            break;
         if (in.n == 0 || !take_next(s, in)) {
             if (conn_is_ended(s->conn) && !is_at_work(s))
                 session_finish(s, CLOSE_PEER);
             return;
         }
     }
+    conn_resume(s->conn); /* the rest in another turn */
 }
 
 /* -- what the connection tells --------------------------------------------------------------- */

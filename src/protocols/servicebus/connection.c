@@ -253,17 +253,18 @@ static void receive(struct sb_connection *c) {
     bool was_open = c->amqp.phase == AMQP1_OPENED;
     if (c->stall.link == NULL && service_is_behind(s))
         service_wait(s, &c->stall);
-    while (!(c->is_paused = must_pause(c)) && !has_yielded) {
+    while (!(c->is_paused = must_pause(c)) && frames < LIMIT_AMQP_FRAMES && !has_yielded) {
         if (c->amqp.partial_bytes == 0)
             c->partial_since = loop_now(s->loop);
         if (!amqp1_receive(&c->amqp, &in))
             break;
+        frames++;
         reserve_partial(c);
         if (!c->was_authenticated &&
             c->amqp.session_count + c->amqp.link_count > UNAUTHENTICATED_ENDPOINTS_MAX)
             amqp1_close(&c->amqp, "amqp:unauthorized-access",
                         "too many sessions and links before the first token");
-        has_yielded = in.n > 0 && ++frames % AMQP_FRAMES_PER_YIELD == 0 && conn_yield(c->conn);
+        has_yielded = in.n > 0 && frames % AMQP_FRAMES_PER_YIELD == 0 && conn_yield(c->conn);
     }
     settler_flush(c->sb->service->settler);
     sb_connection_touch(c);
@@ -279,6 +280,8 @@ static void receive(struct sb_connection *c) {
     }
     if (c->is_paused)
         conn_pause(c->conn);
+    else if (frames == LIMIT_AMQP_FRAMES && in.n > 0)
+        conn_resume(c->conn);
     else if (!has_yielded && conn_is_ended(c->conn))
         sb_connection_close(c, NULL, NULL);
 }

@@ -192,7 +192,8 @@ void consumers_note_disconnect(struct consumers *all, const char *peer);
 
 /* Once in each loop iteration: returns abandoned deliveries and deletes idle queues, in bounded steps. */
 void consumers_work(struct consumers *all);
-/* Flushes settlements and delivers a bounded amount from each queue, or all that its length limit would drop. */
+/* Flushes settlements and delivers each queue's new messages, a bounded part of its older backlog, and all that its length limit
+ * would drop. */
 void consumers_serve(struct consumers *all);
 /* The same, but each queue delivers its older backlog only for one time slice. */
 void consumers_serve_sliced(struct consumers *all, struct time_share *share);

@@ -35,7 +35,7 @@ struct consumer_queue {
     TAILQ_ENTRY(consumer_queue) in_due;
     bool is_due, was_poll;
     struct time_account time;
-    uint64_t backlog_left;      /* by its last step */
+    uint64_t arrivals_seen;     /* at its last step, or when its first consumer came */
     struct deadlines held_back; /* its CONSUME_READY consumers in that list, by their next offer */
     uint64_t probe_epoch;       /* for which those times hold */
 

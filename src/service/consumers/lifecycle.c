@@ -437,6 +437,8 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
         queue_unref(q, 1);
         return e;
     }
+    if (is_watcher(c) && q->watchers == 0)
+        q->arrivals_seen = engine_watch_view(q->handle).arrivals;
     c->all = all;
     c->source = &q->source;
     c->queue = q->source.name;

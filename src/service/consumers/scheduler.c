@@ -8,8 +8,8 @@
  * S5 A consumer that gets nothing because of a suspect (isolation.h) or its queue's protection is `held_back` until the queue's
  *    next step, until the isolation changes, or for HELD_BACK_MS. A slowed worker skips the steps before its next probe, so
  *    a step in an outage costs the same however many workers wait.
- * S6 A time slice ends a step only if the backlog has not grown since the last one. New messages have been limited by their
- *    publishers' slices already, and one with a time to live of 0 must not expire beside a consumer that has room. */
+ * S6 Neither its budget nor its time slice ends a step before it has delivered as many messages as have arrived since the last one.
+ *    Their publishers' slices have bounded those, and one with a time to live of 0 must not expire beside a consumer with room. */
 #include "service/consumers/auto_acks.h"
 #include "service/consumers/internal.h"
 
@@ -483,11 +483,6 @@ static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
     }
 }
 
-/* S6 */
-static uint64_t backlog_growth(const struct consumer_queue *q, struct watch_view view) {
-    return view.backlog > q->backlog_left ? view.backlog - q->backlog_left : 0;
-}
-
 /* `time` may be NULL. */
 static void take_turns(struct consumer_queue *q, struct watch_view view, struct time_share *time) {
     struct step step = {.share = LIMIT_BATCH, .is_urgent = view.is_over};
@@ -496,14 +491,18 @@ static void take_turns(struct consumer_queue *q, struct watch_view view, struct 
         step.share = 1;
     else if (q->streams.count > 1 && view.backlog > 0)
         step.share = (uint32_t)MIN((view.backlog - 1) / sharing + 1, LIMIT_BATCH);
+    const uint64_t older_backlog =
+        view.backlog - MIN(view.backlog, view.arrivals - q->arrivals_seen); /* S6 */
+    q->arrivals_seen = view.arrivals;
     int64_t budget = STEP_BUDGET;
     struct room room;
     for (struct consumer *c; (c = next_turn(q, &step, &room)) != NULL;) {
         bool is_poll = c->kind != CONSUMER_STREAM;
-        if (time != NULL && !is_poll) /* the size of a poll's reply must not depend on time */
-            room.messages =
-                (uint32_t)MIN(room.messages,
-                              MAX(backlog_growth(q, view), (uint64_t)time->slice_us / DELIVERY_US));
+        if (time != NULL && !is_poll) { /* the size of a poll's reply must not depend on time */
+            const uint64_t owed = view.backlog - MIN(view.backlog, older_backlog);
+            const uint64_t per_slice = (uint64_t)time->slice_us / DELIVERY_US;
+            room.messages = (uint32_t)MIN(room.messages, MAX(owed, per_slice));
+        }
         enum offer result = offer(c, room, &budget);
         if (result == OFFER_RETRY)
             schedule(q, false);
@@ -516,9 +515,8 @@ static void take_turns(struct consumer_queue *q, struct watch_view view, struct 
         step.is_urgent = view.is_over;
         if (view.backlog == 0)
             return;
-        const bool is_time_up =
-            time != NULL && backlog_growth(q, view) == 0 && time_share_is_spent(time, &q->time);
-        if ((budget <= 0 || is_time_up) && !view.is_over) {
+        const bool may_stop = !view.is_over && view.backlog <= older_backlog;
+        if (may_stop && (budget <= 0 || (time != NULL && time_share_is_spent(time, &q->time)))) {
             schedule(q, true);
             return;
         }
@@ -547,7 +545,6 @@ static void serve_queue(struct consumer_queue *q, struct time_share *time) {
     take_turns(q, view, time);
     if (time != NULL)
         time_share_end(time, &q->time);
-    q->backlog_left = q->handle != NULL ? engine_watch_view(q->handle).backlog : 0;
 }
 
 void consumers_serve_queue(struct consumers *all, struct span queue) {
