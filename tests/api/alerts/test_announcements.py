@@ -43,7 +43,7 @@ def test_a_cancelled_message_is_no_new_cause(serve, endpoint):
     assert client.call("DELETE", f"{queue.path}/messages/{queue.enqueue('x', delay_seconds=3600)['id']}").status == 200
     advance(client, 120)
     fail(queue, error_class="First")
-    advance(client, 120)
+    advance(client, 240)
     assert announced(client) == [["First"]]
 
 
