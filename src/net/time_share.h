@@ -35,7 +35,7 @@ struct time_share {
     int64_t contended_until_us; /* the slices are short until then */
     bool wants_hold, is_holding;
     int64_t unheld_us; /* the start of the last iteration without a hold */
-    TAILQ_HEAD(, time_account) waiting;
+    TAILQ_HEAD(time_account_tailq, time_account) waiting;
     unsigned waiting_count;
 };
 
