@@ -385,7 +385,8 @@ class Session:
         else:
             self._refusals, self._batch_items = 0, max(1, len(items) // 2)
             if shorter is not None:
-                log.warning("%r: a proxy refused the outcome, so it is sent with less text: %s", items[0].message, error)
+                refused = "failure" if json.loads(shorter)["action"] == "fail" else "result"
+                log.warning("%r: a proxy refused the %s, so it is sent with less text: %s", items[0].message, refused, error)
                 outcomes = [items[0]._replace(body=shorter)]
         with self._lock:
             self._outcomes[:0] = outcomes
