@@ -165,11 +165,12 @@ def on_a_volume(root, size, commands):
 
 
 @pytest.mark.parametrize("page, heading, block, expected", [
-    ("backup", "Start the server", 0, OLD), ("upgrading", "Roll back", 1, OLD), ("damaged-data", "Salvage", 0, NEW)])
+    ("docs/operations/backup.md", "Start the server", 0, OLD), ("docs/operations/upgrading.md", "Roll back", 1, OLD),
+    ("docs/operations/damaged-data.md", "Salvage", 0, NEW)], ids=["backup", "upgrading", "damaged-data"])
 def test_the_manual_works_on_a_mount_point(root, page, heading, block, expected):
     (root / "backups").mkdir()
     (root / "copy").rename(root / "backups/nixie-before")
-    on_a_volume(root, "64M", "backup=backup\n" + runbook.blocks(heading, f"docs/operations/{page}.md")[block])
+    on_a_volume(root, "64M", "backup=backup\n" + runbook.blocks(heading, page)[block])
     [kept] = (root / "result").glob("replaced-*")
     assert (counts(root / "result"), counts(kept)) == (expected, NEW)
 
