@@ -91,7 +91,8 @@ def test_the_history_file(old):
 def test_the_release_reads_the_records_of_newer_sqs_operations(program, tmp_path):
     """Its nodes replicate them during a rolling upgrade.
 
-    Moves, backlog updates and causes without a fingerprint are left out: a single server writes them in newer formats.
+    Moves, backlog updates, causes without a fingerprint and SQS attributes of an HTTP queue are left out: a single server writes them in
+    newer formats.
     """
     with Server(tmp_path / "data") as server:
         client, sqs = Plain(server, now=at(0)), Raw(server, "json")
@@ -104,5 +105,6 @@ def test_the_release_reads_the_records_of_newer_sqs_operations(program, tmp_path
         assert client.ask("GET", "/queues/orders")["counts"]["dead"] == 1
         sqs("DeleteMessage", QueueUrl="orders", ReceiptHandle=late)
         sqs("PurgeQueue", QueueUrl="orders")
-        sqs("SetQueueAttributes", QueueUrl="orders", Attributes={"MessageRetentionPeriod": "86400"})
+        sqs("CreateQueue", QueueName="mails")
+        sqs("SetQueueAttributes", QueueUrl="mails", Attributes={"MessageRetentionPeriod": "86400"})
     subprocess.run([program, "log", "check", server.data], env=environment(), check=True)
