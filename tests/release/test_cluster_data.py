@@ -7,6 +7,7 @@ from lib.client import Client, at
 from lib.cluster import wait_until
 from lib.failover import check_failover
 from lib.server import Server, run
+from lib.sqs import Raw
 
 from .cluster_data import flags, program, snapshot, topic, wait_until_leading  # noqa: F401
 from .conftest import RELEASES, Released, releases_since
@@ -59,6 +60,22 @@ def test_new_records_wait_until_every_node_is_upgraded(release, program, topic, 
         assert "upgrade incomplete" in write_new_record().stderr
         with Server(tmp_path / "b", *flags(topic, "b"), *access, test_clock=False):
             wait_until(lambda: write_new_record().returncode == 0, "the record is written")
+
+
+@pytest.mark.parametrize("release", ["5a42c74", "d9e4408e"], indirect=True)  # the releases before record format 4
+def test_an_old_node_reads_sqs_attributes_of_an_http_queue(program, topic, tmp_path):
+    """A single server stores them with a list of declared members, which needs record format 4."""
+    with Server(tmp_path / "a", *flags(topic, "a"), test_clock=False) as leader:
+        wait_until_leading(leader)
+        client = Client(leader)
+        with Released(program, tmp_path / "b", *flags(topic, "b"), test_clock=False) as old:
+            wait_until(lambda: client.get("/cluster").json["count"] == 2, "the old node has joined")
+            client.queue("orders").put(max_retries=1)
+            Raw(leader, "json")("SetQueueAttributes", QueueUrl="orders", Attributes={"MessageRetentionPeriod": "86400"})
+            leader.kill()
+            wait_until_leading(old)
+            reply = Raw(old, "json")("GetQueueAttributes", QueueUrl="orders", AttributeNames=["MessageRetentionPeriod"])
+            assert reply["Attributes"] == {"MessageRetentionPeriod": "86400"}
 
 
 @pytest.mark.parametrize("release", ["651b0673"], indirect=True)  # the last release without uids

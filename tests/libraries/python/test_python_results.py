@@ -187,7 +187,7 @@ OLD_NODE = problem(409, "upgrade incomplete")
     (409, OLD_NODE, b'"result', None), (200, {"results": [{"error": OLD_NODE}]}, b'"result', None),
     (413, problem(413, "too large"), b'"result"', "too_large"), (413, "from a proxy", b'"result"', "too_large"),
     (403, "from a proxy", b'"result"', "too_large")], ids=["old node", "old node for an item", "request too large", "proxy's limit", "firewall"])
-def test_a_success_that_is_refused_is_sent_without_its_result(producer, work, queue, proxy, status, reply, refused, omitted):
+def test_a_success_that_is_refused_is_sent_without_its_result(producer, work, queue, proxy, caplog, status, reply, refused, omitted):
     def intercept(path, forward):
         is_refused = path.endswith("/settle") and refused in next(body for _, sent_to, body in reversed(proxy.requests) if sent_to == path)
         return (status, json.dumps(reply).encode()) if is_refused else forward()
@@ -196,6 +196,7 @@ def test_a_success_that_is_refused_is_sent_without_its_result(producer, work, qu
     producer.enqueue(queue.name, "x", uid="a")
     work(lambda _: "done", 1, proxy.address, results=True)
     assert producer.outcome(queue.name, "a")[1:4] == ("succeeded", None, omitted)
+    assert ("a proxy refused the result" in caplog.text) == (reply == "from a proxy")
 
 
 def without_uid(queue, task_id=TASK_ID):
