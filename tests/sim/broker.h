@@ -208,8 +208,9 @@ struct broker_message {
     bool waiting;    /* pending: not ready before a tick says so */
     bool sent_again; /* after it died in this queue */
     bool has_moved;  /* it died in another queue, and is a letter here while nobody has it */
-    uint64_t failure; /* shared by the copies of a dead letter; 0 = none */
-    bool is_released; /* a copy whose letter was resent or discarded */
+    bool lacked_space; /* it is unrouted only because the disk was full */
+    uint64_t failure;  /* shared by the copies of a dead letter; 0 = none */
+    bool is_released;  /* a copy whose letter was resent or discarded */
     uint8_t retry_count, max_retries, priority, headers;
     uint32_t deliveries, deliveries_before, redrive_count;
     uint32_t untried; /* of the deliveries since it was last sent again */

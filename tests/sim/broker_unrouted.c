@@ -19,13 +19,15 @@ void broker_wait_for_route(struct broker_run *r, struct broker_message *x, enum 
     x->reason = reason;
     x->is_retry = x->is_alone = x->in_company = false;
     x->next_at = x->expires_at = now + ms;
+    /* A server defers such a move until there is space. With engine_disable_losses, it waits for `next_at` instead. */
+    x->lacked_space = r->op->full && broker_has_way(r, x);
     broker_touch(r, x);
 }
 
 void broker_routes_are_used(struct broker_run *r) {
     for (size_t i = 0; i < r->b->message_count && !r->op->is_rerouting; i++) {
         const struct broker_message *x = &r->b->messages[i];
-        if (x->is_unrouted && broker_has_way(r, x))
+        if (x->is_unrouted && !x->lacked_space && broker_has_way(r, x))
             broker_object(r, "message %llu has a route, and waits", (unsigned long long)x->id);
     }
 }
