@@ -41,7 +41,7 @@ SOURCE_PARTS = {"kafka": 3, "pulsar": 2, "rabbitmq": 2}
 # The tests of other suites that use the libraries. They have steps of their own, so that an edit of a library does not repeat those suites.
 AMQP_WITH_PYTHON = "tests/amqp/test_error_class_advice.py"
 CLI_WITH_PYTHON = ["tests/cli/test_try.py", "tests/cli/test_try_acknowledgements.py"]
-CLUSTER_WITH_LIBRARIES = "tests/cluster/test_blocked_workers.py"
+CLUSTER_WITH_LIBRARIES = ["tests/cluster/test_blocked_workers.py", "tests/cluster/test_claim_failover.py"]
 OTHER_SYSTEMS = "tests/dist/test_other_systems.py"
 
 # These limit the server's peak memory, which AddressSanitizer multiplies.
@@ -233,8 +233,8 @@ def desk() -> Steps:
 
 def cluster() -> Steps:
     """CLUSTER_SECONDS makes the chaos test longer."""
-    yield from pytest(f"--ignore={CLUSTER_WITH_LIBRARIES}", "tests/cluster", parts=3, load=ALONE)
-    yield from pytest(CLUSTER_WITH_LIBRARIES, name="all libraries", inputs=LIBRARY_INPUTS["all"], load=ALONE)
+    yield from pytest(*(f"--ignore={path}" for path in CLUSTER_WITH_LIBRARIES), "tests/cluster", parts=3, load=ALONE)
+    yield from pytest(*CLUSTER_WITH_LIBRARIES, name="all libraries", inputs=LIBRARY_INPUTS["all"], load=ALONE)
 
 
 def sources() -> Steps:
