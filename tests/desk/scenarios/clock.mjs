@@ -16,7 +16,7 @@ export async function oldFailuresStayVisible(ui, api, { setClock }) {
   await ui.sees(/First seen yesterday 21:11/);
   await ui.sees(/^Redrive 1,002$/, '.primary');
   await ui.open('');
-  await ui.sees(/mails 1 message waits, and no worker.*1,002 dead letters in orders. First seen 5 h ago, last seen 1 min ago/);
+  await ui.sees(/mails: 1 message waits, and no worker.*orders: 1,002 dead letters. Last seen 1 min ago/);
   await api.work('mails', 1);
   await ui.open(`letter/${ids[0]}`);
   await ui.sees(/Succeeded just now/, '.lead');
