@@ -51,6 +51,8 @@ FOUR_AT_A_TIME = ["-n", "4"]  # for tests that wait for their servers more than 
 FILES_APART = ["-n", "2", "--dist", "loadfile"]
 HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
 
+DOWNLOAD_FOLDER = re.compile(r"build(-.*)?|node_modules")
+
 # Patterns for `inputs`.
 EVERYTHING = ["*"]
 LIBRARIES = {"python": ["clients/python", "clients/nixie-queue"], "typescript": ["clients/typescript"], "go": ["clients/go"],
@@ -74,7 +76,9 @@ RERUN_SUITES = [f"tests/{suite}/*test_*.py" for suite in
 
 
 def paths(pattern: str) -> list[str]:
-    return sorted(str(path.relative_to(ROOT)) for path in ROOT.glob(pattern))
+    """Omits downloaded packages, which have test files of their own. They would make a step's command depend on the clone."""
+    found = (path.relative_to(ROOT) for path in ROOT.glob(pattern))
+    return sorted(str(path) for path in found if not any(DOWNLOAD_FOLDER.fullmatch(folder) for folder in path.parent.parts))
 
 
 def test_files(**names_by_folder: str) -> list[str]:

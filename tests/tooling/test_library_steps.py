@@ -70,5 +70,14 @@ def test_an_earlier_build_does_not_hide_an_unreadable_source(tmp_path):
         libraries.newest(tmp_path / "unreadable.go")
 
 
+def test_a_downloaded_package_adds_no_test_file_to_a_step(tmp_path, monkeypatch):
+    shop = "tests/libraries/shop"
+    for folder in ("", "build/certifi", "build-sentry-2", "node_modules/gyp"):
+        (tmp_path / shop / folder).mkdir(parents=True)
+        (tmp_path / shop / folder / "test_a.py").touch()
+    monkeypatch.setattr(layers, "ROOT", tmp_path)
+    assert {test for step in layers.libraries() for test in step.tests if test.startswith(shop)} == {f"{shop}/test_a.py"}
+
+
 def test_the_estimates_name_existing_steps():
     assert costs.estimates().keys() <= {step.name for step in STEPS}
