@@ -2,7 +2,9 @@
 
 inputs.py explains which files a step must list in `inputs`, and steps.py has the values of `load`.
 """
+import configparser
 import dataclasses
+import fnmatch
 import os
 import random
 import re
@@ -51,7 +53,9 @@ FOUR_AT_A_TIME = ["-n", "4"]  # for tests that wait for their servers more than 
 FILES_APART = ["-n", "2", "--dist", "loadfile"]
 HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
 
-DOWNLOAD_FOLDER = re.compile(r"build(-.*)?|node_modules")
+PYTEST_SETTINGS = configparser.ConfigParser()
+PYTEST_SETTINGS.read_string((ROOT / "tests" / "pytest.ini").read_text())
+SKIPPED_FOLDERS = PYTEST_SETTINGS["pytest"]["norecursedirs"].split()
 
 # Patterns for `inputs`.
 EVERYTHING = ["*"]
@@ -76,9 +80,9 @@ RERUN_SUITES = [f"tests/{suite}/*test_*.py" for suite in
 
 
 def paths(pattern: str) -> list[str]:
-    """Omits downloaded packages, which have test files of their own. They would make a step's command depend on the clone."""
+    """Omits the folders that pytest skips. Test files of downloaded packages would make a step's command depend on the clone."""
     found = (path.relative_to(ROOT) for path in ROOT.glob(pattern))
-    return sorted(str(path) for path in found if not any(DOWNLOAD_FOLDER.fullmatch(folder) for folder in path.parent.parts))
+    return sorted(str(path) for path in found if not any(fnmatch.filter(path.parent.parts, folder) for folder in SKIPPED_FOLDERS))
 
 
 def test_files(**names_by_folder: str) -> list[str]:
