@@ -18,7 +18,7 @@ import runpy
 import subprocess
 from collections.abc import Iterable, Iterator, Mapping
 
-from .results import ESTIMATES, RESULTS
+from .results import RESULTS
 from .steps import ROOT, Step
 
 COMMON = ["src", "!src/*.md", "meson.build", "meson_options.txt", "Makefile", "scripts/setup",
@@ -47,7 +47,7 @@ def without_version(name: str, content: bytes) -> bytes:
 
 
 def file_versions() -> dict[str, str]:
-    """The mode and the hash of each file that is not ignored, whether or not it is committed, except for the results and the estimates."""
+    """The mode and the hash of each file that is not ignored, whether or not it is committed, except for the results."""
     versions = {entry.partition("\t")[2]: " ".join(entry.split()[:2]) for entry in list_files("--stage")}
     for name in [*list_files("--modified", "--others", "--exclude-standard"), *VERSION_PATTERNS]:
         path = ROOT / name
@@ -59,7 +59,7 @@ def file_versions() -> dict[str, str]:
             versions.pop(name, None)
             continue
         versions[name] = mode + " " + hashlib.sha1(b"blob %d\0" % len(content) + content).hexdigest()
-    return {name: version for name, version in versions.items() if name not in (RESULTS, ESTIMATES)}
+    return {name: version for name, version in versions.items() if name != RESULTS}
 
 
 def path_of(node: ast.AST) -> str:

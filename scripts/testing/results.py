@@ -5,7 +5,6 @@ import os
 from .steps import ROOT, Result
 
 RESULTS = "tests/release-check.tsv"
-ESTIMATES = "tests/release-check-estimates.tsv"  # only for costs.py
 COMMENT = "# Written only by scripts/release_check. See scripts/README.md."
 COLUMNS = "step\tinputs\tresult\tfailures\tseconds\tcpu_seconds"
 

@@ -32,7 +32,7 @@ def test_an_edit_repeats_only_the_steps_that_use_the_library(files_by_step, libr
     repeated = [step for step in STEPS if FILES[library] in files_by_step[step.name]]
     assert [step.name for step in repeated] == names_matching(own + OTHER_USERS.get(library, []) + WITH_EVERY_LIBRARY)
     table = costs.table(repeated)
-    assert "unknown" not in table, f"add the step to {costs.ESTIMATES}"
+    assert costs.REMARKS["pending"] not in table, "run the new step once with scripts/release_check, and commit its result"
     with capsys.disabled():
         print("", *(f"| {library}: {line}" for line in table.splitlines()), sep="\n")
 
@@ -77,7 +77,3 @@ def test_a_downloaded_package_adds_no_test_file_to_a_step(tmp_path, monkeypatch)
         (tmp_path / shop / folder / "test_a.py").touch()
     monkeypatch.setattr(layers, "ROOT", tmp_path)
     assert {test for step in layers.libraries() for test in step.tests if test.startswith(shop)} == {f"{shop}/test_a.py"}
-
-
-def test_the_estimates_name_existing_steps():
-    assert costs.estimates().keys() <= {step.name for step in STEPS}

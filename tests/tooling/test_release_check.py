@@ -11,7 +11,7 @@ import sys
 import pytest
 import yaml
 from testing.inputs import VERSION_PATTERNS
-from testing.results import ESTIMATES, RESULTS
+from testing.results import RESULTS
 
 from lib.observe import eventually
 from lib.server import ROOT
@@ -156,17 +156,13 @@ def test_a_second_run_inside_a_step_is_flaky(project):
     assert "second run: tests/test_old.py::test_old" in log and "ZeroDivisionError" in log
 
 
-def test_an_estimate_is_no_result_and_no_input(project):
-    def cost():
-        assert project.check("--cost", "src/main.c") == (0, "")
-        return [line.split()[1:] for line in project.output.splitlines()[:-1]]
-
-    (project.root / ESTIMATES).write_text("a\t600\nb\t90\n")
-    assert cost() == [["10.0", "estimated"], ["1.5", "estimated"], ["0.0", "unknown"]]
-    assert project.states() == ["pending"] * 3
-    assert project.check("a") == (0, "a")
-    assert [kind for _, kind in cost()] == ["recorded", "estimated", "unknown"]
-    assert project.check("--cost", ESTIMATES) == (2, "")
+def test_the_cost_of_an_edit_includes_failed_runs(project):
+    with (project.root / RESULTS).open("a") as results:
+        results.write("a\tabc\tpassed\t0\t700\t600\nb\tabc\tfailed\t1\t200\t120\n")
+    assert project.check("--cost", "src/main.c") == (0, "")
+    assert [" ".join(line.split()) for line in project.output.splitlines()] == [
+        "a 10.0", "b 2.0 (failed)", "c 0.0 (never run)", "3 steps: 12 minutes of processor time"]
+    assert project.check("--cost", RESULTS) == (2, "")
 
 
 def test_the_version_number_is_no_input(project):
