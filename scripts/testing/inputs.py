@@ -18,6 +18,7 @@ import runpy
 import subprocess
 from collections.abc import Iterable, Iterator, Mapping
 
+from .pytest_settings import IMPORT_PATH
 from .results import RESULTS
 from .steps import ROOT, Step
 
@@ -28,7 +29,6 @@ FIXTURES = ["LICENSE", "tests/lib", "tests/conftest.py", "tests/pytest.ini",
             "tests/crash/*.c", "tests/pubsub/*.c",  # libraries that inject disk faults
             "tests/*/requirements*.txt", "tests/*/package*.json", "tests/*/pom.xml",  # suites share their downloaded packages
             "!*.md"]
-IMPORT_PATH = ["tests", "tests/amqp", "tests/api", "tests/cli", "tests/conformance"]  # as in tests/pytest.ini
 TEST_FILES = "tests/*/test_*.py"
 NOT_HELPERS = [f"!{TEST_FILES}", "!*.md", "!tests/*/manual.py", "!tests/incidents/stability.py"]  # these two only generate pages
 

@@ -2,7 +2,6 @@
 
 inputs.py explains which files a step must list in `inputs`, and steps.py has the values of `load`.
 """
-import configparser
 import dataclasses
 import fnmatch
 import os
@@ -11,6 +10,7 @@ import re
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
 
+from .pytest_settings import SKIPPED_FOLDERS
 from .steps import ALONE, BACKGROUND, COMPILING, ONE_PROCESS, PARALLEL, ROOT, WAITING, Command, Step, build_command, pytest, single, totals
 
 Steps = Iterable[Step]
@@ -52,10 +52,6 @@ WITHOUT_MEMORY_PEAKS = ["-k", "not test_many_queues_get_one and not test_128_MiB
 FOUR_AT_A_TIME = ["-n", "4"]  # for tests that wait for their servers more than they compute
 FILES_APART = ["-n", "2", "--dist", "loadfile"]
 HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
-
-PYTEST_SETTINGS = configparser.ConfigParser()
-PYTEST_SETTINGS.read_string((ROOT / "tests" / "pytest.ini").read_text())
-SKIPPED_FOLDERS = PYTEST_SETTINGS["pytest"]["norecursedirs"].split()
 
 # Patterns for `inputs`.
 EVERYTHING = ["*"]

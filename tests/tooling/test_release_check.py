@@ -36,6 +36,7 @@ touch src/main.c docs/one.md docs/two.md tests/lib/fixture.py tests/c/test_c.py
 echo 'PAGE = "two.md"' >tests/b/test_b.py
 head -n 3 '{ROOT / RESULTS}' >{RESULTS}
 cp '{ROOT}/.gitignore' .
+cp '{ROOT}/tests/pytest.ini' tests
 git init -q
 """
 # A test of the layer `release`, whose released test fails at first.
