@@ -9,6 +9,12 @@
 
 /* -- qos ------------------------------------------------------------------------------------- */
 
+/* Celery raises its count for each countdown task that it holds, and kombu omits `global` for RabbitMQ 4 (src/protocols/README.md). */
+static void update_running_consumers(struct channel *c) {
+    for (struct amqp_consumer *k = c->consumers; k != NULL; k = k->next)
+        k->base.credit.limit = c->prefetch;
+}
+
 static void qos(struct channel *c, const amqp_basic_qos_t *m) {
     if (m->prefetch_size != 0) {
         channel_fail(c, CODE_NOT_IMPLEMENTED, AMQP_BASIC_QOS_METHOD, "prefetch_size!=0 (%u)",
@@ -20,6 +26,8 @@ static void qos(struct channel *c, const amqp_basic_qos_t *m) {
     } else {
         c->prefetch = m->prefetch_count;
         c->credit.limit = 0; /* so RabbitMQ, against the specification: the later one holds */
+        if (c->session->is_py_amqp)
+            update_running_consumers(c);
     }
     channel_wake_consumers(c);
     amqp_basic_qos_ok_t ok = {0};

@@ -90,6 +90,7 @@ struct session {
     char *version;             /* of the worker, or NULL; owned */
     char *process;             /* the random id of its process, or NULL; owned */
     bool has_no_ack_timeout, has_crash_limit;
+    bool is_py_amqp; /* the library of kombu and Celery */
     /* what the client said it can do */
     bool can_cancel_notify, can_blocked, can_auth_close;
     bool has_published, was_told_blocked, was_reported_blocked;

@@ -128,6 +128,8 @@ static void read_client(struct session *s, const amqp_table_t *t) {
 
 static void read_properties(struct session *s, const amqp_table_t *t) {
     read_client(s, t);
+    const amqp_field_value_t *product = find(t, "product", AMQP_FIELD_KIND_UTF8);
+    s->is_py_amqp = product != NULL && span_equal_str(method_span(product->value.bytes), "py-amqp");
     const amqp_field_value_t *name = find(t, "connection_name", AMQP_FIELD_KIND_UTF8);
     if (name != NULL && method_is_string(name->value.bytes))
         s->name = text_of(span_cut_utf8(method_span(name->value.bytes), LIMIT_AMQP_NAME));
