@@ -124,7 +124,7 @@ static void find_long_attempt(struct engine *e, int64_t now, struct span queue, 
      * waiting in its client. */
     const char *fix =
         engine_claim_info(e, a.id).lease_until == 0
-            ? "restart the worker, unless it holds the message on purpose, as for a Celery countdown"
+            ? "restart the worker, unless it holds the message on purpose"
             : "if the handler hangs, restart its worker; max_attempt_seconds ends such attempts, and must exceed your longest healthy one";
     /* Without extensions, the lease or the acknowledgement timeout will end the attempt. */
     found(ctx, &(struct finding){.code = "D130",

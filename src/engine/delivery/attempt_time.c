@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "engine/delivery/guard.h"
+#include "engine/delivery/health_notes.h"
 #include "engine/messages.h"
 #include "engine/store/read.h"
 #include "engine/store/story.h"
@@ -84,7 +85,11 @@ struct longest_attempt engine_longest_attempt(struct engine *e, int64_t now, str
     uint32_t i = set_first(st, q, SET_PROCESSING);
     for (unsigned n = 0; i && n < EXAMINED_MAX; n++) {
         const struct slot *s = slot_at(st, i);
-        const int64_t ms = slot_extra(st, s)->is_outbound ? 0 : attempt_elapsed_ms(e, s, now);
+        int64_t ms = slot_extra(st, s)->is_outbound ? 0 : attempt_elapsed_ms(e, s, now);
+        if (ms > longest.elapsed_ms) { /* a task with a countdown runs only from its end */
+            const int64_t eta = read_task_eta(e, s, true);
+            ms = MIN(ms, now - eta);
+        }
         if (ms > longest.elapsed_ms) {
             longest.id = s->id;
             longest.elapsed_ms = ms;

@@ -50,13 +50,17 @@ static int64_t read_dramatiq_eta(struct engine *e, const struct slot *s) {
     return options.retries == 0 ? options.eta : 0;
 }
 
+int64_t read_task_eta(struct engine *e, const struct slot *s, bool may_be_wrapped) {
+    const int64_t eta = read_celery_eta(e, s, may_be_wrapped);
+    return eta == 0 && span_ends_with(queue_name(queue_at(&e->st, s->queue)), DRAMATIQ_DELAY_SUFFIX)
+               ? read_dramatiq_eta(e, s)
+               : eta;
+}
+
 void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wrapped) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    if (q->effective.objectives.finish_ms == 0)
+    if (queue_at(&e->st, s->queue)->effective.objectives.finish_ms == 0)
         return;
-    int64_t eta = read_celery_eta(e, s, may_be_wrapped);
-    if (eta == 0 && span_ends_with(queue_name(q), DRAMATIQ_DELAY_SUFFIX))
-        eta = read_dramatiq_eta(e, s);
+    const int64_t eta = read_task_eta(e, s, may_be_wrapped);
     if (eta > 0)
         slot_postpone_due_at(&e->st, s, eta);
 }

@@ -7,7 +7,9 @@
 #include "engine/store/context.h"
 
 void health_note_claim(struct queue *q, int64_t now, const struct claim *claim, size_t count);
-/* A Celery worker holds a task until its `eta`, which is a delay for `finish_seconds`. */
+/* The time until which a Celery or Dramatiq worker holds the task without running it, or 0. May read the message's record. */
+int64_t read_task_eta(struct engine *e, const struct slot *s, bool may_be_wrapped);
+/* That wait is a delay for `finish_seconds`. */
 void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wrapped);
 
 /* The message may be a consumer's retry of another one. */
