@@ -68,11 +68,11 @@ MESON_PROJECT = [*EVERYTHING, "!*.md", "!tests", "!clients", *C_SOURCES]
 PACKAGED = [*EVERYTHING, "!tests", "!clients", *C_SOURCES, "tests/contract", "clients/.gitignore"]
 MAN_SCRIPTS = ["man", "scripts/man", "scripts/man_pages", "docs/reference/commands.md", "docs/reference/settings.md"]
 GUIDES_AND_GIT = ["docs/workers", "clients/.gitignore"]  # the libraries' tests run the guides, and install from a Git repository
-# Released tests run with today's helpers of any suite, and with the release's manual.
-RERUN_HELPERS = ["tests", "!*.md", "!tests/*/test_*.py", "!tests/unit", "!tests/sim", "!tests/fuzz", "!tests/incidents/scenarios.py",
+RERUN_FOLDERS = [f"tests/{suite}" for suite in "api cli amqp sqs crash pubsub servicebus matrix conformance openapi libraries sources".split()]
+RERUN_SUITES = [f"{folder}/*test_*.py" for folder in RERUN_FOLDERS]
+# Released tests run with the release's manual, and with today's helpers: those of their suites, the HTTP contract, and the drills' workers.
+RERUN_HELPERS = [*RERUN_FOLDERS, "tests/contract", "tests/incidents", "!*.md", "!tests/*/test_*.py", "!tests/incidents/scenarios.py",
                  "dist/alerts.yml", "bench/elasticmq.xml", "debian/changelog", ".gitignore", "package.json", *MAN_SCRIPTS]
-RERUN_SUITES = [f"tests/{suite}/*test_*.py" for suite in
-                "api cli amqp sqs crash pubsub servicebus matrix conformance openapi libraries sources".split()]
 
 
 def paths(pattern: str) -> list[str]:
@@ -373,7 +373,7 @@ def other_systems() -> Steps:
 
 
 def release_steps(marker: str, parts: int) -> Steps:
-    """Divided by subject, because the reruns of released tests read most of tests/, and then by today's library that they use."""
+    """Divided by subject, because the reruns of released tests read much of tests/, and then by today's library that they use."""
     options = [*FILES_APART, "--split-files", "-m", marker]
     programs, libraries, upgrades, drill = test_files(release="programs libraries library_upgrades crash_drill")
     reruns = [*RERUN_HELPERS, *RERUN_SUITES]

@@ -162,7 +162,10 @@ def test_the_cost_of_an_edit_includes_failed_runs(project):
         results.write("a\tabc\tpassed\t0\t700\t600\nb\tabc\tfailed\t1\t200\t120\n")
     assert project.check("--cost", "src/main.c") == (0, "")
     assert [" ".join(line.split()) for line in project.output.splitlines()] == [
-        "a 10.0", "b 2.0 (failed)", "c 0.0 (never run)", "3 steps: 12 minutes of processor time"]
+        "a 10.0", "b 2.0 (failed)", "c 0.0 (never run)", "3 steps: at least 12 minutes of processor time"]
+    project.check("c")
+    project.check("--cost", "src/main.c")
+    assert project.output.splitlines()[-1] == "3 steps: 12 minutes of processor time"
     assert project.check("--cost", RESULTS) == (2, "")
 
 
