@@ -188,7 +188,7 @@ def test_rollback_to_a_copy(start, tmp_path):
     finish(queue)
     queue.batch([{"payload": "new"}] * 50)
     finish(queue, "fail", 3, permanent=True)
-    run("export", "welcome", "--release", "0.9", "--to", tmp_path / "letters", env=server_env(server)).check_returncode()
+    run("export", "welcome", "--release", "0.10", "--to", tmp_path / "letters", env=server_env(server)).check_returncode()
 
     restored = start(data=tmp_path / "before", test_clock=False)
     run("import", tmp_path / "letters", "--yes", env=server_env(restored)).check_returncode()

@@ -17,6 +17,7 @@ from lib.client import FORM, Client, at
 from lib.kafka_client import shared_broker
 from lib.observe import eventually
 from lib.pubsub_broker import PubSubBroker
+from lib.recommended import written_settings
 from lib.server import environment
 from lib.source_client import SourceClient
 from lib.sqs import Raw
@@ -27,8 +28,8 @@ from .conftest import Released, build
 from .protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
 from .sqs_data import SOURCES, fill_over_sqs
 from .storage import ERROR, Plain, fill_over_amqp, fill_over_http
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, SINCE_0_8, SINCE_0_9, archive,
-                          history_answers, outbox_answers, queue_answers, source_answers)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, SINCE_0_8, SINCE_0_9, SINCE_0_10,
+                          UIDS, archive, defaults_answers, history_answers, outbox_answers, queue_answers, source_answers)
 
 
 def fan_out(client, topic, window_seconds):
@@ -255,6 +256,17 @@ def fill_with_format_9(client):
     client.ask("POST", "/queues/resting/schedules/hourly/pause", {"reason": "maintenance"})
 
 
+def fill_with_format_10(client):
+    """A uid in each state, and a result. Returns the secret of a token with the role `track`."""
+    for uid in UIDS:
+        client.enqueue("tracked", "x", uid=uid)
+    client.settle(client.claim("tracked"), "succeed", result="report.pdf")
+    client.settle(client.claim("tracked"), "succeed")
+    client.settle(client.claim("tracked"), "fail", permanent=True, **ERROR)
+    client.ask("DELETE", "/queues/tracked/uids/cancelled")
+    return client.ask("POST", "/tokens", {"name": "tracker", "roles": ["track"], "queues": ["tracked"]})["token"]
+
+
 def fill(commit, server, client):
     """Uses the features of a release, and no later ones. Returns what is needed to read the data."""
     answers = {"project": None}
@@ -291,6 +303,8 @@ def fill(commit, server, client):
         fill_with_format_8(client)
     if commit in SINCE_0_9:
         fill_with_format_9(client)
+    if commit in SINCE_0_10:
+        answers["tokens"]["tracker"] = fill_with_format_10(client)
     client.now = NOW
     client.ask("GET", "/queues")
     return answers
@@ -337,6 +351,26 @@ def write_outbox(program, folder):
         return {"outbox time": now, "outbox": outbox_answers(frozen, now)}
 
 
+def write_defaults(program, folder):
+    """One queue inherits the defaults. The other declares values that equal the built-in ones, and turns an objective off."""
+    subprocess.run([program, "init", folder / "init"], env=environment(), stdout=subprocess.DEVNULL, check=True)
+    flags = [f"--{name}={value}" for name, value in written_settings(folder / "init/nixie.conf").items() if name.startswith("default.")]
+    with Released(program, folder / "defaults", *OFFLINE, *flags) as server:
+        client = Plain(server, now=at(0))
+        client.ask("PUT", "/queues/declares", {"max_retries": 3, "protect": False, "objectives": {"dead_share": "off"}})
+        for queue in ("inherits", "declares"):
+            for _ in range(12):
+                client.kill(queue, "x")
+            client.enqueue(queue, "waits for a retry")
+            client.settle(client.claim(queue), "fail", retry_after_seconds=3600, **ERROR)
+        client.now = NOW
+        client.ask("GET", "/queues")
+        write_checkpoint(server, client)
+        answers = defaults_answers(server)
+        server.kill()
+    return {"defaults flags": flags, "defaults": answers}
+
+
 def write_archive(commit, folder):
     program = build(commit) / "build/nixie"
     answers = write_queues(commit, program, folder)
@@ -344,8 +378,10 @@ def write_archive(commit, folder):
         answers |= write_source(program, folder)
     if commit in SINCE_0_9:
         answers |= write_outbox(program, folder)
+    if commit in SINCE_0_10:
+        answers |= write_defaults(program, folder)
     (folder / "answers.json").write_text(json.dumps(answers, indent=1))
-    members = [name for name in ("answers.json", "data", "backup", "source", "outbox") if (folder / name).exists()]
+    members = [name for name in ("answers.json", "data", "backup", "source", "outbox", "defaults") if (folder / name).exists()]
     subprocess.run(["tar", "-cJf", archive(commit), "--sort=name", "--numeric-owner", *members], cwd=folder, check=True)
 
 

@@ -29,9 +29,11 @@ def patches_of(release):
 
 
 def reworded(source, programs):
+    """A text that already has the new wording stays, even if that contains the old one."""
     for program, old, new in sorted(REWORDED, key=lambda row: -len(row[1])):
         if program in programs:
-            source = source.replace(old, new)
+            parts = source.split(new) if old in new else [source]
+            source = new.join(part.replace(old, new) for part in parts)
     return source
 
 

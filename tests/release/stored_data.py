@@ -4,6 +4,7 @@
     backup/        from 0.2 on, a backup of it
     source/        from 0.3 on, the data directory of a server with a Kafka source
     outbox/        from 0.9 on, that of a server with an outbox
+    defaults/      from 0.10 on, that of a server with the defaults of `nixie init`
     answers.json   the results of the functions below, and their arguments
 """
 from lib.client import at, encode
@@ -17,8 +18,9 @@ from .conftest import releases_since
 from .storage import Plain, picture
 
 SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20", "21e1b961"])
-SINCE_0_7, SINCE_0_8, SINCE_0_9 = map(releases_since, ["0160b8b8", "fc12afc5", "651b0673"])
+SINCE_0_7, SINCE_0_8, SINCE_0_9, SINCE_0_10 = map(releases_since, ["0160b8b8", "fc12afc5", "651b0673", "1c7c6cb1"])
 NOW = at(120)
+UIDS = ["with-result", "without-result", "dead", "cancelled", "waiting"]
 # The data names a webhook and a broker, which must not be contacted.
 OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")
 
@@ -35,6 +37,8 @@ def queue_answers(commit, server, project):
         answers |= protocol_data.snapshot(server, project, NOW) | {"/topics": client.ask("GET", "/topics")}
     if commit in SINCE_0_8:
         answers["/schedules"] = client.ask("GET", "/schedules")
+    if commit in SINCE_0_10:
+        answers["uids"] = {uid: client.ask("GET", f"/queues/tracked/uids/{uid}") for uid in UIDS}
     if commit in SINCE_0_2:
         del answers["/audit?limit=1000"]  # the next snapshot has these entries by number
         answers |= sqs_data.snapshot(client, Raw(server, "json"))
@@ -59,3 +63,8 @@ def outbox_answers(server, now):
     paths = "/queues/orders/messages", "/dead?attempts=yes", "/groups?all=yes"
     definition = {name: value for name, value in client.ask("GET", "/sources/shop").items() if name != "status"}
     return {path: client.ask("GET", path) for path in paths} | {"definition": definition}
+
+
+def defaults_answers(server):
+    client = Plain(server, now=NOW)
+    return picture(client) | {queue: client.ask("GET", f"/queues/{queue}") for queue in ("inherits", "declares")}

@@ -10,8 +10,6 @@ from lib.storage import server_env
 
 from .conftest import Released, releases_since
 
-pytestmark = pytest.mark.parametrize("release", releases_since("fc12afc5"), indirect=True)
-
 
 def command(server, *args, stdin=b""):
     done = run(*args, stdin=stdin, env=server_env(server))
@@ -28,6 +26,7 @@ def is_paused(server):
     return json.loads(command(server, "schedules", "jobs", "hourly").stdout)["paused"]
 
 
+@pytest.mark.parametrize("release", ["fc12afc5", "651b0673"], indirect=True)  # the releases that store no origin of a pause
 def test_a_stored_pause_lasts_until_it_is_resumed(release, tmp_path):
     with Released(release / "build/nixie", tmp_path / "data", test_clock=False) as old:
         apply(old)
@@ -43,6 +42,7 @@ def test_a_stored_pause_lasts_until_it_is_resumed(release, tmp_path):
         assert not is_paused(server)
 
 
+@pytest.mark.parametrize("release", releases_since("fc12afc5"), indirect=True)
 def test_the_release_honors_a_pause_by_command(release, tmp_path):
     with Server(tmp_path / "data", test_clock=False) as server:
         apply(server)

@@ -17,8 +17,8 @@ from .checkpoints import checked_server
 from .conftest import RELEASES
 from .generate_stored_data import fill
 from .storage import ERROR, Plain, differences
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_9, archive, history_answers, outbox_answers, queue_answers,
-                          source_answers)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_9, SINCE_0_10, archive, defaults_answers, history_answers,
+                          outbox_answers, queue_answers, source_answers)
 
 
 @pytest.fixture
@@ -105,6 +105,14 @@ def test_tokens(answers, tmp_path):
         assert revoked.get("/queues").status == 401
 
 
+@pytest.mark.parametrize("commit", SINCE_0_10)
+def test_a_token_tracks_a_result(answers, tmp_path):
+    with Server(tmp_path / "data", *OFFLINE, "--token", SERVER_TOKEN) as server:
+        tracker = Client(server, now=NOW, token=answers["tokens"]["tracker"])
+        assert tracker.queue("tracked").by_uid("with-result")["result"] == "report.pdf"
+        assert tracker.get("/queues/tracked/messages").status == 403
+
+
 @starts(SINCE_0_3)
 def test_source(commit, start_from, answers, tmp_path):
     expected = source_data.expected_today(commit, answers["source"])
@@ -120,3 +128,12 @@ def test_outbox(start_from, answers, tmp_path):
     assert (len(expected["/queues/orders/messages"]["messages"]), len(expected["/dead?attempts=yes"]["letters"])) == (2, 2)
     with opened(tmp_path / "outbox", start_from) as server:
         assert list(differences(expected, outbox_answers(server, answers["outbox time"]))) == []
+
+
+@pytest.mark.parametrize("start_from", ["log", "checkpoint"])
+@pytest.mark.parametrize("commit", SINCE_0_10)
+def test_server_defaults(start_from, answers, tmp_path):
+    expected = answers["defaults"]
+    assert [expected[queue]["policy"]["max_retries"] for queue in ("inherits", "declares")] == [8, 3]
+    with checked_server(tmp_path / "defaults", start_from == "checkpoint", *OFFLINE, *answers["defaults flags"]) as server:
+        assert list(differences(expected, defaults_answers(server))) == []

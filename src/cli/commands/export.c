@@ -391,7 +391,7 @@ static const struct option_spec options[] = {
      .text = &given.release,
      .choices = release_names,
      .resolve_alias = release_name_of_commit,
-     .help = "write a file for an earlier release: 0.1 to 0.9"},
+     .help = "write a file for an earlier release: 0.1 to 0.10"},
     OPTION_END,
 };
 

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/param.h>
 
-const char *const release_names[] = {"0.1", "0.2", "0.3", "0.4", "0.5",
-                                     "0.6", "0.7", "0.8", "0.9", NULL};
-static const char *const release_commits[] = {"0d395d0",  "5a42c74",  "d9e4408e",
-                                              "22a81d51", "2b1f3a20", "21e1b961",
-                                              "0160b8b8", "fc12afc5", "651b0673"};
+const char *const release_names[] = {"0.1", "0.2", "0.3", "0.4",  "0.5", "0.6",
+                                     "0.7", "0.8", "0.9", "0.10", NULL};
+static const char *const release_commits[] = {"0d395d0",  "5a42c74",  "d9e4408e", "22a81d51",
+                                              "2b1f3a20", "21e1b961", "0160b8b8", "fc12afc5",
+                                              "651b0673", "1c7c6cb1"};
 
 const char *release_name_of_commit(const char *text) {
     for (size_t i = 0; release_names[i] != NULL; i++) {

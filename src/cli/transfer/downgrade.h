@@ -13,7 +13,8 @@ enum release {
     RELEASE_0_6,
     RELEASE_0_7,
     RELEASE_0_8,
-    RELEASE_0_9
+    RELEASE_0_9,
+    RELEASE_0_10
 };
 extern const char *const release_names[]; /* by enum release; ends with NULL */
 /* Returns `text` unless it is the commit of a release. */
