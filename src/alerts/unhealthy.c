@@ -17,6 +17,7 @@ enum {
     PART_OUTAGE,
     PART_SCHEDULE,
     PART_LATENESS, /* a stall that follows from failures which have paged */
+    PART_DROPS,
 };
 
 struct news_search {
@@ -207,7 +208,7 @@ static void take_earlier_parts(struct news_search *s, const struct objective_inc
     told->mixed_id = incident->id;
     struct alert_state *state = &s->watch->state;
     for (struct incident *part = state->incidents; part < state->incidents + state->count; part++) {
-        const bool is_about_error = part->cause == PART_UNEXPLAINED || part->cause > PART_LATENESS;
+        const bool is_about_error = part->cause == PART_UNEXPLAINED || part->cause > PART_DROPS;
         if (is_about_error && part->objective_id == 0 && part->until <= incident->harm.last_at &&
             incident_belongs_to(part, s->watch, s->alert)) {
             part->objective_id = incident->id;
@@ -269,6 +270,8 @@ static void add_inferred(struct news_search *s, const struct health *health) {
         add_if_new(s, PART_REFUSAL, PART_REFUSAL, true);
     if (is_stall_news(s->watch, s->alert, health))
         add_if_new(s, PART_STALL, PART_STALL, true);
+    if (health->objectives.drops.late_since != 0) /* also after a stall, because work is now lost */
+        add_if_new(s, PART_DROPS, PART_DROPS, true);
     if (health->failure_rule != HEALTH_RULE_NONE)
         engine_groups_visit(
             s->all.engine, s->now, &query,
@@ -345,6 +348,8 @@ bool unhealthy_persists(const struct watch *w, const struct incident *part, stru
         return is_about_broken_schedule(w, part, e, now);
     if (has_excess(&h) && (part->cause == PART_STALL || part->cause == PART_LATENESS))
         return h.stall_rule != HEALTH_RULE_NONE;
+    if (has_excess(&h) && part->cause == PART_DROPS)
+        return h.objectives.drops.since != 0;
     if (has_excess(&h) && part->cause == PART_REFUSAL)
         return h.rule == HEALTH_RULE_REFUSED;
     /* Harm that goes on may be an outage only now and then. */

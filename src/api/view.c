@@ -457,6 +457,16 @@ static void put_letters(struct json_writer *w, const struct queue_view *q) {
     view_number(w, "deaths_total", q->deaths);
 }
 
+static void put_drops(struct json_writer *w, const struct drop_counts *dropped) {
+    if (dropped->expired + dropped->over_length == 0)
+        return;
+    json_name(w, "dropped_total");
+    json_begin(w, '{');
+    view_number(w, "expired", dropped->expired);
+    view_number(w, "max_length", dropped->over_length);
+    json_end(w, '}');
+}
+
 static void put_conservation(struct json_writer *w, const struct queue_view *q) {
     json_name(w, "conservation");
     json_begin(w, '{');
@@ -590,6 +600,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     if (more->failing_causes > 0)
         view_number(w, "failing_causes", more->failing_causes);
     put_letters(w, q);
+    put_drops(w, &q->dropped);
     json_name(w, "deaths_by_hour");
     json_begin(w, '[');
     for (size_t i = 0; i < HISTORY_HOURS; i++)

@@ -108,6 +108,7 @@ core_sources += files(
   'delivery/dead_letters/target.c',
   'delivery/dead_letters/unrouted.c',
   'delivery/failure.c',
+  'delivery/held_back.c',
   'delivery/hurry.c',
   'delivery/key_locks.c',
   'delivery/lookup.c',

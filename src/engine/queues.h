@@ -2,6 +2,7 @@
  * all verbs. */
 #pragma once
 
+#include "health/drops.h"
 #include "model/message.h"
 #include "model/policy/effective_policy.h"
 #include "model/policy/policy.h"
@@ -129,6 +130,7 @@ struct queue_view {
     /* payload and headers of what is pending, processing, parked or dead */
     uint64_t bytes;
     struct ledger ledger;
+    struct drop_counts dropped;            /* part of the ledger's discards */
     uint64_t deliveries, failures, deaths; /* totals, as counted since the log was begun */
     uint64_t deaths_by[REASON_COUNT];      /* the same by reason */
     uint64_t dead_by[REASON_COUNT];        /* dead now */

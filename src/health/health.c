@@ -205,6 +205,10 @@ enum late_reason health_late_reason(const struct health_facts *f, enum due_stage
     return f->has_outage ? LATE_FAILING : f->is_limited ? LATE_LIMITED : LATE_BACKLOG;
 }
 
+enum late_reason drops_late_reason(const struct drop_facts *f, bool is_paused) {
+    return is_paused ? LATE_PAUSED : f->lacks_workers ? LATE_NO_WORKER : LATE_NO_SUCCESS;
+}
+
 /* A stall from before a restart lasts until a worker takes a message or, if the workers hung, finishes one. */
 static struct health judge_stored_stall(const struct health_facts *f) {
     const struct health_evidence *ev = f->evidence;
@@ -219,6 +223,8 @@ static struct health judge_stored_stall(const struct health_facts *f) {
 static struct health judge_stall(const struct health_facts *f) {
     if (f->objectives.late_since != 0)
         return verdict(HEALTH_STALLED, HEALTH_RULE_LATE, f->objectives.late_since, f->ready);
+    if (f->objectives.drops.late_since != 0)
+        return verdict(HEALTH_STALLED, HEALTH_RULE_DROPS, f->objectives.drops.late_since, f->ready);
     if (f->waiting_since == 0)
         return (struct health){0};
     if (f->absent_since != 0 && f->now - f->absent_since >= HEALTH_STALL_MS)
@@ -240,6 +246,8 @@ static struct health judge_stall(const struct health_facts *f) {
 static bool is_unattended(const struct health_facts *f, const struct health *stall) {
     if (stall->rule == HEALTH_RULE_LATE)
         return f->absent_since != 0 && f->now - f->absent_since >= HEALTH_STALL_MS;
+    if (stall->rule == HEALTH_RULE_DROPS)
+        return f->objectives.drops.lacks_workers;
     return stall->rule == HEALTH_RULE_ABSENT;
 }
 
@@ -252,7 +260,7 @@ static struct health choose(const struct health_facts *f, const struct health *f
         return verdict(HEALTH_FAILING, HEALTH_RULE_GONE, f->paused_at, f->ready);
     if (f->objectives.excess.failing_since != 0)
         return *failures;
-    if (f->paused_at != 0 && stall->rule != HEALTH_RULE_LATE)
+    if (f->paused_at != 0 && !rule_misses_finish_time(stall->rule))
         return verdict(HEALTH_PAUSED, HEALTH_RULE_PAUSE, f->paused_at, f->ready);
     /* Without workers, the failures are at least as old as the stall. */
     if (f->paused_at != 0 || is_unattended(f, stall))
@@ -278,7 +286,7 @@ struct health health_judge(const struct health_facts *f) {
     h.all_fail = !failures.has_suspect &&
                  (failures.state == HEALTH_FAILING ||
                   (has_streak(f) && f->evidence->streak.messages >= HEALTH_SEVERAL));
-    h.awaits_success = has_ended_in_death(f) ||
+    h.awaits_success = has_ended_in_death(f) || f->objectives.drops.since != 0 ||
                        (is_silent(f, HEALTH_SILENCE_MS) && (has_no_success(f) || has_harm(f)));
     h.is_muted = f->is_muted;
     h.succeeded_at = f->evidence->succeeded_at;
@@ -289,11 +297,13 @@ struct health health_judge(const struct health_facts *f) {
         h.failing_since = stall.since;
     }
     h.stall_rule =
-        f->paused_at == 0 || stall.rule == HEALTH_RULE_LATE ? stall.rule : HEALTH_RULE_NONE;
+        f->paused_at == 0 || rule_misses_finish_time(stall.rule) ? stall.rule : HEALTH_RULE_NONE;
     h.is_unattended = h.stall_rule != HEALTH_RULE_NONE && is_unattended(f, &stall);
     h.waiting = f->ready;
     h.objectives = f->objectives;
-    h.late_reason = health_late_reason(f, f->objectives.stage);
+    h.late_reason = stall.rule == HEALTH_RULE_DROPS
+                        ? drops_late_reason(&f->objectives.drops, f->paused_at != 0)
+                        : health_late_reason(f, f->objectives.stage);
     h.lacks_memory = f->refusal.lacks_memory;
     return h;
 }

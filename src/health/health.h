@@ -2,6 +2,7 @@
 #pragma once
 
 #include "health/backlog_trend.h"
+#include "health/drops.h"
 #include "health/evidence.h"
 #include "health/incidents.h"
 #include "health/schedule_fault.h"
@@ -34,6 +35,7 @@ enum health_rule {
     HEALTH_RULE_HUNG,
     HEALTH_RULE_SLOW,
     HEALTH_RULE_LATE,
+    HEALTH_RULE_DROPS,
     HEALTH_RULE_SILENT,
     /* Degraded: */
     HEALTH_RULE_SUSPECT,
@@ -41,7 +43,7 @@ enum health_rule {
     HEALTH_RULE_SCHEDULE,
 };
 
-/* The reasons for HEALTH_RULE_LATE. */
+/* The reasons for HEALTH_RULE_LATE and HEALTH_RULE_DROPS. */
 enum late_reason {
     LATE_PAUSED,
     LATE_NO_WORKER,
@@ -50,8 +52,9 @@ enum late_reason {
     LATE_BLOCKED,
     LATE_RUNNING,
     LATE_RETRYING,
-    LATE_FAILING,  /* it waits behind failures */
-    LATE_DOWNTIME, /* only of an incident */
+    LATE_FAILING,    /* it waits behind failures */
+    LATE_DOWNTIME,   /* only of an incident */
+    LATE_NO_SUCCESS, /* only of drops */
 };
 
 /* The server has refused messages for the queue. Zeros if it has not. */
@@ -67,6 +70,7 @@ struct objective_facts {
     int64_t late_since; /* 0 if `finish_ms` holds */
     int64_t age_ms;     /* of the oldest unfinished message, with `finish_ms` */
     enum due_stage stage;
+    struct drop_facts drops;
     struct death_limit limit;
     struct death_excess excess; /* advanced to the present */
     int64_t silent_since;       /* 0 without such an incident */
@@ -123,10 +127,10 @@ struct health {
     uint64_t waiting;            /* ready messages */
     struct objective_facts objectives;
     struct broken_schedules schedules;
-    enum late_reason late_reason; /* of HEALTH_RULE_LATE */
+    enum late_reason late_reason; /* of HEALTH_RULE_LATE or HEALTH_RULE_DROPS */
     bool lacks_memory;            /* of HEALTH_RULE_REFUSED */
     bool is_muted;                /* its failures would be harmful */
-    bool awaits_success;  /* its failures are too old for a verdict, but nothing shows a recovery */
+    bool awaits_success;  /* its failures or drops give no verdict, but nothing shows a recovery */
     int64_t succeeded_at; /* 0 if no success is known */
     uint64_t messages, died; /* that are affected; and of those in the window */
     uint64_t message_id;     /* of HEALTH_RULE_LOOP */
@@ -146,12 +150,18 @@ bool health_falls_behind(const struct health_facts *f);
 
 /* Why a message in this stage is late. Needs only the facts about the pause and the backlog. */
 enum late_reason health_late_reason(const struct health_facts *f, enum due_stage stage);
+/* Why the queue drops its messages. */
+enum late_reason drops_late_reason(const struct drop_facts *f, bool is_paused);
 
 const char *health_state_name(enum health_state state);
 /* Appends one sentence in lower case, without a final period. It quotes nothing from messages. */
 void health_describe(const struct health *h, struct buf *out);
 /* Appends the reason, and the error without its values. */
 void health_describe_with_error(const struct health *h, struct span error, struct buf *out);
+
+static inline bool rule_misses_finish_time(enum health_rule rule) {
+    return rule == HEALTH_RULE_LATE || rule == HEALTH_RULE_DROPS;
+}
 
 static inline bool health_is_bad(const struct health *h) {
     return h->state >= HEALTH_DEGRADED;

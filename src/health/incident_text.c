@@ -54,8 +54,7 @@ static void describe_age(int64_t age_ms, int64_t finish_ms, struct buf *out) {
     buf_add_str(out, "), and ");
 }
 
-void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reason,
-                       struct buf *out) {
+static const char *late_reason_text(enum late_reason reason) {
     static const char *const reasons[] = {
         [LATE_PAUSED] = "the queue is paused",
         [LATE_NO_WORKER] = "no worker asks for work",
@@ -65,9 +64,25 @@ void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reaso
         [LATE_RUNNING] = "its worker has not finished it",
         [LATE_RETRYING] = "it is still being retried",
         [LATE_FAILING] = "most attempts are failing",
-        [LATE_DOWNTIME] = "it became late while the server was not running"};
+        [LATE_DOWNTIME] = "it became late while the server was not running",
+        [LATE_NO_SUCCESS] = "the workers finish nothing"};
+    return reasons[reason];
+}
+
+void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reason,
+                       struct buf *out) {
     describe_age(age_ms, finish_ms, out);
-    buf_add_str(out, reasons[reason]);
+    buf_add_str(out, late_reason_text(reason));
+}
+
+void describe_late_drops(const struct drop_facts *drops, int64_t finish_ms, enum late_reason reason,
+                         struct buf *out) {
+    drops_describe(drops, out);
+    buf_add_str(out, "; that has continued for ");
+    text_add_duration((drops->last_at - drops->since) / 1000 * 1000, out);
+    buf_add_str(out, " without a success (objective: ");
+    text_add_duration(finish_ms, out);
+    buf_printf(out, "), and %s", late_reason_text(reason));
 }
 
 void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_counts counts,
@@ -95,6 +110,14 @@ void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out) {
 }
 
 static void describe_late(const struct incident_view *v, struct buf *out) {
+    if (v->age_ms == 0 && v->drops.late_since != 0) {
+        describe_late_drops(&v->drops, v->declared.finish_ms, v->late_reason, out);
+        return;
+    }
+    if (v->drops.since != 0) {
+        drops_describe(&v->drops, out);
+        buf_add_str(out, "; ");
+    }
     if (v->age_ms == 0) {
         buf_add_str(out, "messages were due for longer than the objective of ");
         text_add_duration(v->declared.finish_ms, out);
@@ -168,14 +191,16 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         [LATE_BACKLOG] = "add workers, because there are too few for this load",
         [LATE_BLOCKED] = "unpark the key, or resolve its first message",
         [LATE_RUNNING] = "check that worker, and restart it if it hangs",
-        [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up"};
-    if (v->age_ms == 0)
+        [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up",
+        [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
+    const bool has_reason = v->age_ms > 0 || v->drops.since != 0;
+    if (!has_reason)
         buf_add_str(out, "check that the workers can finish a message");
     else if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
         add_fix(v, key, out);
     else
         buf_add_str(out, steps[v->late_reason]);
-    if (v->age_ms > 0 && v->late_reason == LATE_PAUSED)
+    if (has_reason && v->late_reason == LATE_PAUSED)
         add_command("resume", v->queue, "", out);
 }
 
@@ -229,6 +254,17 @@ void incident_describe_next_step(const struct incident_view *v, struct buf *out)
 
 /* -- the end ----------------------------------------------------------------------------------- */
 
+static void describe_late_end(const struct incident_view *v, struct buf *out) {
+    if (v->age_ms == 0 && v->drops.since != 0) {
+        buf_add_str(out, v->drops.lacks_workers ? "a message succeeds, or a worker returns"
+                                                : "a message succeeds");
+        return;
+    }
+    buf_add_str(out, "none of its messages has been due for more than ");
+    text_add_duration(v->declared.finish_ms / 2, out);
+    buf_add_str(out, " and one has succeeded, or its late messages are removed");
+}
+
 static void describe_dying_end(const struct incident_view *v, struct buf *out) {
     const bool has_loss = v->incident->harm.lost > 0, has_letters = v->incident->letters > 0;
     if (v->limit.allowed > 0 && v->is_acknowledged)
@@ -252,9 +288,7 @@ static void describe_dying_end(const struct incident_view *v, struct buf *out) {
 void incident_describe_end(const struct incident_view *v, struct buf *out) {
     switch (v->incident->kind) {
     case INCIDENT_LATE:
-        buf_add_str(out, "none of its messages has been due for more than ");
-        text_add_duration(v->declared.finish_ms / 2, out);
-        buf_add_str(out, " and one has succeeded, or its late messages are removed");
+        describe_late_end(v, out);
         return;
     case INCIDENT_DYING:
         describe_dying_end(v, out);

@@ -11,9 +11,10 @@ struct incident_view {
     struct objectives declared;
     struct death_limit limit;
     bool lacks_successes, is_acknowledged;
-    uint64_t cause;    /* the key of the leading one, or 0 */
-    struct span title; /* of that cause, with its masks */
-    int64_t age_ms;    /* of a late message, or 0 if none remains; or of the silence */
+    uint64_t cause;          /* the key of the leading one, or 0 */
+    struct span title;       /* of that cause, with its masks */
+    int64_t age_ms;          /* of a late message, or 0 if none remains; or of the silence */
+    struct drop_facts drops; /* of an active late incident */
     enum late_reason late_reason;
     /* With LATE_RUNNING, if they are known: */
     uint64_t message_id;
@@ -37,6 +38,8 @@ void incident_describe_end(const struct incident_view *v, struct buf *out);
 
 /* Parts of both, which the reason of a verdict has too. */
 void describe_lateness(int64_t age_ms, int64_t finish_ms, enum late_reason reason, struct buf *out);
+void describe_late_drops(const struct drop_facts *drops, int64_t finish_ms, enum late_reason reason,
+                         struct buf *out);
 /* With a share above 0, the figure is that of `counts`; otherwise it is `deaths`. */
 void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_counts counts,
                      struct buf *out);

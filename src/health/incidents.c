@@ -40,6 +40,11 @@ void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t di
                           ((due_at != 0 && due_at <= x->harm.last_at) || died_at >= x->opened_at);
 }
 
+void incidents_note_return(struct incident_state *s) {
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        x->has_removal |= x->kind == INCIDENT_LATE;
+}
+
 static void share_page(struct incident_state *s, const struct incident_facts *f,
                        struct objective_incident *incident) {
     incident->first_error = f->error_of(f->ctx, incident);
@@ -50,9 +55,9 @@ static void share_page(struct incident_state *s, const struct incident_facts *f,
 
 /* I1. A hung job does not explain messages that are not running, unless they follow it closely. */
 static void add_late_harm(struct incident_state *s, const struct incident_facts *f,
-                          const struct harm *harm) {
+                          const struct harm *harm, bool is_running) {
     struct objective_incident *incident = incident_list_find(s, INCIDENT_LATE, harm->error);
-    if (incident != NULL && incident->is_only_running && !f->is_newest_late_running &&
+    if (incident != NULL && incident->is_only_running && !is_running &&
         f->now - incident->harm.harmed_at > INCIDENT_SHARED_PAGE_MS)
         incident->is_active = false;
     if (incident == NULL || !incident->is_active) {
@@ -61,7 +66,7 @@ static void add_late_harm(struct incident_state *s, const struct incident_facts 
         share_page(s, f, incident);
     }
     harm_add(&incident->harm, harm);
-    incident->is_only_running &= f->is_newest_late_running;
+    incident->is_only_running &= is_running;
     incident->has_removal = false;
 }
 
@@ -75,6 +80,10 @@ static bool late_has_ended(const struct incident_state *s, const struct incident
                            const struct objective_incident *incident, bool is_newest) {
     const int64_t finish_ms = f->objectives.finish_ms;
     const struct harm *harm = &incident->harm;
+    if (incident->is_active && f->drops.late_since != 0)
+        return false;
+    if (incident_has_only_drops(incident))
+        return true;
     if (finish_ms == 0 || f->now - harm->first_at < finish_ms) /* the objective has changed */
         return true;
     int64_t until = f->now - finish_ms / 2 - 1;
@@ -99,7 +108,11 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
         const struct harm harm = {.first_at = MAX(f->oldest_due_at, reported_until + 1),
                                   .last_at = f->newest_late_at,
                                   .harmed_at = f->now};
-        add_late_harm(s, f, &harm);
+        add_late_harm(s, f, &harm, f->is_newest_late_running);
+    }
+    if (f->drops.late_since != 0) {
+        const struct harm harm = {.first_at = f->drops.since, .harmed_at = f->drops.last_at};
+        add_late_harm(s, f, &harm, false);
     }
 }
 
@@ -228,6 +241,10 @@ void incidents_adopt_excess(struct incident_state *s, const struct death_excess 
 bool incident_covers(const struct objective_incident *incident, struct error_id error,
                      int64_t died_at) {
     return incident->kind == INCIDENT_DYING && harm_covers(&incident->harm, error, died_at);
+}
+
+bool incident_has_only_drops(const struct objective_incident *incident) {
+    return incident->kind == INCIDENT_LATE && incident->harm.last_at == 0;
 }
 
 bool incident_is_acknowledged(const struct objective_incident *incident, int64_t now) {

@@ -3,7 +3,8 @@
  *
  * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.
  *
- * I1 A message that becomes late belongs to an active incident. So does a death, unless the objective tolerates it.
+ * I1 A message that becomes late belongs to an active incident. So do drops that have continued for as long, and a death, unless the
+ *    objective tolerates it.
  * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Acknowledged
  *    errors do not count, and where no death is tolerated, those of one page count as one, up to twelve in all.
  * I3 An incident that has become inactive takes no more harm, so it hides nothing, unless a person then acknowledges its cause.
@@ -16,6 +17,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "health/drops.h"
 #include "health/objectives.h"
 #include "health/surge.h"
 
@@ -50,7 +52,7 @@ static inline bool error_id_is_mixed(struct error_id error) {
     return error.title_hash == 0;
 }
 
-/* Messages that have died, or that have become late. */
+/* Messages that have died, or that have become late. Dropped ones have no `last_at`. */
 struct harm {
     struct error_id error;     /* of deaths */
     int64_t first_at, last_at; /* include the messages' times of death, or their due times */
@@ -152,6 +154,8 @@ void incidents_note_resent(struct incident_state *s, const struct resent_letters
 void incidents_note_lost_message(struct incident_state *s, uint64_t id);
 /* An operator has removed an unfinished message with this due time, or resolved a letter with this time of death. The other is 0. */
 void incidents_note_removal(struct incident_state *s, int64_t due_at, int64_t died_at);
+/* A worker has returned to a queue that has dropped its messages, so there may be none left that could succeed. */
+void incidents_note_return(struct incident_state *s);
 
 /* -- the review -------------------------------------------------------------------------------- */
 
@@ -177,6 +181,7 @@ struct incident_facts {
     /* The due times of the oldest unfinished message, and of the newest one that is late; or 0. */
     int64_t oldest_due_at, newest_late_at;
     bool is_newest_late_running;
+    struct drop_facts drops;
     const struct schedule_facts *schedules;
     size_t schedule_count;
     /* The latest due time up to `until` among the unfinished messages, or 0. */
@@ -202,6 +207,8 @@ void incidents_adopt_excess(struct incident_state *s, const struct death_excess 
 /* True if a letter of this error and time belongs to a dying incident of exactly that error. */
 bool incident_covers(const struct objective_incident *incident, struct error_id error,
                      int64_t died_at);
+/* True for a late incident whose messages were all dropped before they became late. */
+bool incident_has_only_drops(const struct objective_incident *incident);
 bool incident_is_acknowledged(const struct objective_incident *incident, int64_t now);
 unsigned incidents_count_active(const struct incident_state *s, enum incident_kind kind);
 /* NULL if there is none. */

@@ -6,6 +6,7 @@ hot_sources += files(
 
 core_sources += files(
   'backlog_trend.c',
+  'drops.c',
   'health.c',
   'incident_digest.c',
   'incident_list.c',

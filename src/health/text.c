@@ -78,6 +78,10 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
         describe_lateness(h->objectives.age_ms, h->objectives.declared.finish_ms, h->late_reason,
                           out);
         return;
+    case HEALTH_RULE_DROPS:
+        describe_late_drops(&h->objectives.drops, h->objectives.declared.finish_ms, h->late_reason,
+                            out);
+        return;
     case HEALTH_RULE_SILENT:
         describe_silence(h->objectives.silent_ms, h->objectives.declared.success_ms, out);
         return;
@@ -112,11 +116,16 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
     }
 }
 
-/* A missed objective or a broken schedule is always quoted. The main rule comes last, because its error may follow. */
+/* Every verdict quotes drops, a missed objective and a broken schedule. The main rule comes last, because its error may follow. */
 void health_describe(const struct health *h, struct buf *out) {
     const bool has_excess = h->objectives.excess.failing_since != 0;
     const bool has_other_stall = h->stall_rule != HEALTH_RULE_NONE && h->stall_rule != h->rule;
-    if (has_other_stall && (has_excess || h->stall_rule == HEALTH_RULE_LATE)) {
+    if (h->rule != HEALTH_RULE_NONE && h->objectives.drops.since != 0 &&
+        h->stall_rule != HEALTH_RULE_DROPS) {
+        drops_describe(&h->objectives.drops, out);
+        buf_add_str(out, "; ");
+    }
+    if (has_other_stall && (has_excess || rule_misses_finish_time(h->stall_rule))) {
         add_rule(h, h->stall_rule, out);
         buf_add_str(out, "; ");
     }

@@ -65,8 +65,10 @@ static const char *health_fix(const struct health *h) {
         [LATE_BLOCKED] = "unpark the key, or redrive or discard the letter that blocks it",
         [LATE_RUNNING] =
             "if the attempt hangs, restart its worker; if it is only long, raise the objective",
-        [LATE_RETRYING] = "nixie groups --retrying shows the causes"};
-    if (h->rule == HEALTH_RULE_LATE)
+        [LATE_RETRYING] = "nixie groups --retrying shows the causes",
+        [LATE_FAILING] = "nixie groups --retrying shows the causes",
+        [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
+    if (rule_misses_finish_time(h->rule))
         return late_fixes[h->late_reason];
     if (h->rule == HEALTH_RULE_HUNG)
         return "if the attempts hang, restart the workers; if they are only long, declare objectives.finish_seconds";

@@ -150,16 +150,16 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
         return (struct objective_view){0};
     const struct objective_facts facts = objective_facts_of(e, q, now);
     const struct oldest_due oldest = queue_oldest_due(&e->st, q);
-    struct objective_view view = {.declared = facts.declared,
-                                  .oldest_due_ms = oldest_due_age_ms(&oldest, now),
-                                  .excess = (double)facts.excess.amount / EXCESS_PER_LETTER,
-                                  .misses_finish_time = facts.late_since != 0,
-                                  .limit = facts.limit,
-                                  .silent_ms = facts.silent_ms,
-                                  .misses_death_limit = facts.excess.failing_since != 0,
-                                  .misses_success_time =
-                                      facts.declared.success_ms != 0 &&
-                                      facts.silent_ms >= facts.declared.success_ms};
+    struct objective_view view = {
+        .declared = facts.declared,
+        .oldest_due_ms = oldest_due_age_ms(&oldest, now),
+        .excess = (double)facts.excess.amount / EXCESS_PER_LETTER,
+        .misses_finish_time = facts.late_since != 0 || facts.drops.late_since != 0,
+        .limit = facts.limit,
+        .silent_ms = facts.silent_ms,
+        .misses_death_limit = facts.excess.failing_since != 0,
+        .misses_success_time =
+            facts.declared.success_ms != 0 && facts.silent_ms >= facts.declared.success_ms};
     view.lacks_successes = q->objective_state.incidents.lacks_successes;
     if (q->guard != NULL)
         view.last_hour = finish_window_sum(&q->guard->finishes, now);

@@ -2,7 +2,9 @@
  * of its objectives, which it also stores. */
 #include "engine/admin/health.h"
 #include "engine/admin/incidents.h"
+#include "engine/admin/lateness.h"
 #include "engine/delivery/guard.h"
+#include "engine/delivery/held_back.h"
 #include "engine/delivery/reports/acked_failures.h"
 #include "engine/health.h"
 #include "engine/inspect/objective_facts.h"
@@ -18,7 +20,7 @@ enum { REVIEW_INTERVAL_MS = 2000 };
 static bool has_objective_state(const struct queue *q) {
     const struct objective_state *state = &q->objective_state;
     return objectives_are_set(&q->effective.objectives) || q->schedules != NULL ||
-           state->digest != 0 || state->incidents.open_count > 0;
+           state->digest != 0 || state->incidents.open_count > 0 || state->hold.is_on;
 }
 
 /* Without room, the next review tries again. */
@@ -40,10 +42,12 @@ static void store_objective_state(struct engine *e, struct queue *q, struct time
 static void review_objectives(struct engine *e, struct queue *q, int64_t now,
                               struct time_budget *budget) {
     struct objective_state *state = &q->objective_state;
+    held_back_review(q, now);
     if (!has_objective_state(q))
         return;
     if (state->must_resume_acked)
         acked_failures_resume(e, q, now);
+    lateness_review_drops(e, q, now);
     review_incidents(e, q, now);
     const struct objective_facts facts = objective_facts_of(e, q, now);
     assert(facts.excess.failing_since != 0 ||

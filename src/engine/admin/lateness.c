@@ -2,6 +2,7 @@
 
 #include "engine/admin/health.h"
 #include "engine/inspect/objective_facts.h"
+#include "engine/inspect/routing/role.h"
 #include "engine/store/read.h"
 
 #include <sys/param.h>
@@ -55,6 +56,25 @@ static struct running_message find_running(struct engine *e, const struct queue 
     return m;
 }
 
+/* -- dropped messages -------------------------------------------------------------------------- */
+
+/* A worker that has been there throughout, and has finished nothing, ends no streak. Nor does one that only reconnects after a restart
+ * of the server. */
+void lateness_review_drops(struct engine *e, struct queue *q, int64_t now) {
+    struct drop_streak *drops = &q->objective_state.drops;
+    if (drops->since == 0)
+        return;
+    const bool has_returned =
+        drops->unattended_at != 0 && (q->watchers > 0 || q->claimed_at >= drops->unattended_at);
+    if (has_returned)
+        incidents_note_return(&q->objective_state.incidents);
+    if (has_returned || queue_objectives(e, q).finish_ms == 0 ||
+        queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
+        *drops = (struct drop_streak){0};
+    else if (!queue_has_worker(q, now) && now - e->first_tick_at > LIMIT_WORKER_SEEN_MS)
+        drops->unattended_at = now;
+}
+
 /* -- the facts of the review ------------------------------------------------------------------- */
 
 int64_t lateness_newest_due_at(const struct engine *e, const struct queue *q, int64_t until) {
@@ -63,6 +83,7 @@ int64_t lateness_newest_due_at(const struct engine *e, const struct queue *q, in
 }
 
 void lateness_add_facts(struct engine *e, const struct queue *q, struct incident_facts *f) {
+    f->drops = queue_drop_facts(q, f->objectives.finish_ms);
     const struct oldest_due oldest = queue_oldest_due(&e->st, q);
     const int64_t age_ms = oldest_due_age_ms(&oldest, f->now),
                   until = f->now - f->objectives.finish_ms;
@@ -101,6 +122,12 @@ static bool began_in_downtime(const struct engine *e, const struct incident_view
 uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
                           struct incident_view *v) {
     const struct harm *harm = &v->incident->harm;
+    if (v->incident->is_active)
+        v->drops = queue_drop_facts(q, v->declared.finish_ms);
+    if (v->drops.since != 0)
+        v->late_reason = drops_late_reason(&v->drops, q->paused_at != 0);
+    if (incident_has_only_drops(v->incident))
+        return 0;
     const struct oldest_due due = due_times_of(e, q, harm);
     const int64_t age_ms = oldest_due_age_ms(&due, now);
     if (age_ms == 0 ||

@@ -4,7 +4,9 @@
 #include "engine/store/context.h"
 #include "health/incident_text.h"
 
-/* Adds the facts about due times. They are whole seconds, as is the result of the next function. */
+/* Ends the queue's streak of dropped messages if a worker has returned, or if the streak no longer counts. */
+void lateness_review_drops(struct engine *e, struct queue *q, int64_t now);
+/* Adds the facts about drops and due times. The latter are whole seconds, as is the result of the next function. */
 void lateness_add_facts(struct engine *e, const struct queue *q, struct incident_facts *f);
 /* The latest due time up to `until` among the unfinished messages, or 0. */
 int64_t lateness_newest_due_at(const struct engine *e, const struct queue *q, int64_t until);

@@ -144,6 +144,7 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .bytes = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED] +
                  q->bytes[STATE_DEAD],
         .ledger = q->ledger,
+        .dropped = queue_drop_counts(q),
         .deliveries = q->deliveries,
         .failures = q->failures,
         .redriven = q->redriven,

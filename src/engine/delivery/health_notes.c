@@ -237,6 +237,19 @@ void health_note_stored(struct engine *e, const struct slot *s, int64_t now) {
         evidence_note_stored(ev, now, s->id);
 }
 
+/* A worker that has only found the queue empty has left no record, and so counts until the server restarts. */
+static bool has_had_workers(const struct engine *e, const struct queue *q) {
+    const struct role_verdict v = queue_role_of(&e->st, q);
+    return v.role == QUEUE_ROLE_WORK && (v.has_workers || q->claimed_at != 0);
+}
+
+void health_note_drop(struct engine *e, struct queue *q, const struct slot *s, int64_t now) {
+    struct drop_streak *drops = &q->objective_state.drops;
+    if (q->effective.objectives.finish_ms != 0 && slot_phase(&e->st, s) == PHASE_LIVE &&
+        (drops->since != 0 || has_had_workers(e, q)))
+        drop_streak_add(drops, now, queue_drop_counts(q));
+}
+
 /* -- final failures ---------------------------------------------------------------------------- */
 
 struct final_failure {

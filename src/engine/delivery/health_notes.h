@@ -37,6 +37,9 @@ void health_note_pushback(struct engine *e, const struct slot *s, int64_t now);
 bool health_note_reported_cause(struct engine *e, const struct slot *s,
                                 const struct record_event *error, struct error_id *ret_error);
 
+/* Its time to live or a length limit removes the message without a dead letter. */
+void health_note_drop(struct engine *e, struct queue *q, const struct slot *s, int64_t now);
+
 /* Final failures. Each counts as one death. `cause` is the group of its letter, or NULL if it leaves none. */
 
 /* `s` is NULL for a message that dies on arrival, because the queue is full. */

@@ -57,6 +57,10 @@ static int64_t unresolved_max(const struct engine *e, const struct queue *q) {
     return (int64_t)MAX(count, 1);
 }
 
+struct drop_facts queue_drop_facts(const struct queue *q, int64_t finish_ms) {
+    return drop_facts_of(&q->objective_state.drops, queue_drop_counts(q), finish_ms);
+}
+
 struct objective_facts objective_facts_of(const struct engine *e, const struct queue *q,
                                           int64_t now) {
     const struct incident_state *incidents = &q->objective_state.incidents;
@@ -67,6 +71,7 @@ struct objective_facts objective_facts_of(const struct engine *e, const struct q
         f.stage = oldest_due_stage(&oldest, now);
         f.late_since =
             finish_late_since(f.declared.finish_ms, f.age_ms, q->objective_state.late_since, now);
+        f.drops = queue_drop_facts(q, f.declared.finish_ms);
     }
     if (objectives_limit_deaths(&f.declared)) {
         f.limit = death_limit_of(&f.declared, incidents->lacks_successes);

@@ -80,6 +80,12 @@ void queue_count_evicted(struct queue *q, uint64_t expired, uint64_t over_length
     d->max_length += over_length;
 }
 
+struct drop_counts queue_drop_counts(const struct queue *q) {
+    if (q->amqp == NULL)
+        return (struct drop_counts){0};
+    return (struct drop_counts){q->amqp->image.expired, q->amqp->image.max_length};
+}
+
 void queue_release_declaration(struct queue *q) {
     free(q->amqp);
     q->amqp = NULL;

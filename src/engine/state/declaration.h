@@ -2,6 +2,7 @@
  * effective policy: struct queue_amqp is opaque so that operations cannot depend on them. */
 #pragma once
 
+#include "health/drops.h"
 #include "log/record.h"
 #include "model/policy/effective_policy.h"
 
@@ -25,6 +26,7 @@ void queue_image_declare(struct record_queue *r, const struct queue_declare *d);
 enum queue_type queue_image_type(const struct record_queue *r);
 /* Counts messages that were discarded without a dead letter. */
 void queue_count_evicted(struct queue *q, uint64_t expired, uint64_t over_length);
+struct drop_counts queue_drop_counts(const struct queue *q);
 void queue_release_declaration(struct queue *q);
 
 /* Recompiles q->effective. `pattern` is the matching pattern policy, or NULL. */

@@ -1,5 +1,6 @@
 #include "engine/state/objective_state.h"
 
+#include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/state/queue_json.h"
@@ -89,6 +90,12 @@ static const struct stored_field ACKED_FIELDS[] = {
     {0},
 };
 
+static const struct stored_field DROP_FIELDS[] = {
+    FIELD(drop_streak, since),          FIELD(drop_streak, last_at),
+    FIELD(drop_streak, before.expired), FIELD(drop_streak, before.over_length),
+    FIELD(drop_streak, unattended_at),  {0},
+};
+
 void objective_state_release(struct objective_state *state) {
     incidents_release(&state->incidents);
     free(state->acked);
@@ -103,6 +110,11 @@ static struct death_excess excess_to_store(const struct queue *q) {
     return *x;
 }
 
+/* A hold is stored only when it begins and ends. */
+static int64_t held_back_until(const struct hold *hold) {
+    return hold->is_on ? TIME_NEVER : hold->last_at;
+}
+
 uint64_t objective_state_digest(const struct queue *q) {
     const struct objective_state *state = &q->objective_state;
     const struct objectives *o = &q->effective.objectives;
@@ -114,6 +126,10 @@ uint64_t objective_state_digest(const struct queue *q) {
                               has_share ? (uint64_t)x.amount : 0,
                               has_share ? (uint64_t)excess_projected(&x, o->dead_share) : 0,
                               incidents_digest(&state->incidents, o),
+                              (uint64_t)state->drops.since / MINUTE_MS,
+                              (uint64_t)state->drops.last_at / MINUTE_MS,
+                              state->drops.unattended_at != 0,
+                              (uint64_t)held_back_until(&state->hold),
                               state->acked_count,
                               state->acked_count > 0 ? state->acked[state->acked_count - 1].id : 0};
     static const uint64_t zeros[sizeof parts / sizeof *parts];
@@ -153,6 +169,17 @@ static void write_incidents(const struct objective_state *state, struct json_wri
     json_end(w, '}');
 }
 
+static void write_drops(const struct objective_state *state, struct json_writer *w) {
+    if (state->hold.last_at != 0)
+        member_put_number(w, "held_back_until", (uint64_t)held_back_until(&state->hold));
+    if (state->drops.since == 0)
+        return;
+    json_name(w, "drops");
+    json_begin(w, '{');
+    stored_fields_write(DROP_FIELDS, &state->drops, w);
+    json_end(w, '}');
+}
+
 void objective_state_write(const struct queue *q, struct record_queue *r, struct buf *storage) {
     struct json_writer w;
     queue_json_begin_without(r, OBJECTIVE_STATE_MEMBER, &w, storage);
@@ -171,6 +198,7 @@ void objective_state_write(const struct queue *q, struct record_queue *r, struct
         member_put_number(&w, "minute_died", x.minute.died);
         member_put_number(&w, "died_at", (uint64_t)x.died_at);
         write_incidents(&q->objective_state, &w);
+        write_drops(&q->objective_state, &w);
         json_end(&w, '}');
     }
     queue_json_finish(r, &w, storage);
@@ -234,6 +262,8 @@ static void read_state(const struct json *v, struct objective_state *state) {
                               .died_at = member_integer(v, "died_at", 0)};
     state->is_from_0_8 = v != NULL && json_get(v, "incidents") == NULL;
     read_incidents(json_get(v, "incidents"), state);
+    state->hold.last_at = member_integer(v, "held_back_until", 0);
+    stored_fields_read(DROP_FIELDS, json_get(v, "drops"), &state->drops);
 }
 
 void queue_apply_objective_state(struct queue *q, const struct record_queue *r) {

@@ -1,7 +1,8 @@
-/* The part of a queue's verdict on its objectives that does not follow from its messages. It is stored in the queue's record
- * (queue_json.h). Part of state.h. */
+/* The results of the review of a queue's health that do not follow from its messages: the verdict on its objectives, and when it held
+ * work back. They are stored in the queue's record (queue_json.h). Part of state.h. */
 #pragma once
 
+#include "health/drops.h"
 #include "health/incidents.h"
 #include "log/record.h"
 
@@ -21,11 +22,20 @@ struct acked_failure {
     uint32_t failures;
 };
 
+/* When the queue has held work back (delivery/held_back.h). */
+struct hold {
+    bool is_on;
+    /* The last review that found it on, or 0. If it was on when the state was stored, TIME_NEVER until the next review. */
+    int64_t last_at;
+};
+
 /* Zeros while the queue meets its objectives with no excess. Higher layers count in it between the records. */
 struct objective_state {
     struct death_excess excess;
     int64_t late_since; /* from `finish_seconds` until half of it; otherwise 0 */
     struct incident_state incidents;
+    struct drop_streak drops;
+    struct hold hold;
     struct acked_failure *acked;
     uint32_t acked_count;
     bool must_resume_acked; /* they come from a record */

@@ -6,6 +6,7 @@
 #include "engine/delivery/dead_letters/unrouted.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/health_notes.h"
+#include "engine/delivery/held_back.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/groups.h"
@@ -21,18 +22,19 @@
 
 /* Some queues drop a message that expires or overflows, unless it has a target. For a dead letter, even a target that is
  * missing or refuses it counts, because no expiry was announced (retention.c). */
-static enum trigger trigger_of(const struct queue *q, enum message_phase phase, enum reason reason,
+static enum trigger trigger_of(const struct engine *e, const struct slot *s, enum reason reason,
                                const struct target *t) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (!q->effective.discards_evicted || (reason != REASON_EXPIRED && reason != REASON_MAX_LENGTH))
+        return ON_FAILURE;
     const bool names_target =
         dead_topic_takes(&q->effective, reason) ||
         (q->effective.texts.target.n > 0 && q->effective.base.target_reasons & 1U << reason);
-    const bool has_target =
-        t->count > 0 || t->is_deferred || t->one || (names_target && phase == PHASE_IN_DLQ);
-    if (has_target || !q->effective.discards_evicted)
+    const bool has_target = t->count > 0 || t->is_deferred || t->one ||
+                            (names_target && slot_phase(&e->st, s) == PHASE_IN_DLQ);
+    if (has_target || protect_prevents_drop(e, s))
         return ON_FAILURE;
-    return reason == REASON_EXPIRED      ? ON_DROP_EXPIRED
-           : reason == REASON_MAX_LENGTH ? ON_DROP_OVERFLOW
-                                         : ON_FAILURE;
+    return reason == REASON_EXPIRED ? ON_DROP_EXPIRED : ON_DROP_OVERFLOW;
 }
 
 /* Completes the image of a message that has just died. */
@@ -128,7 +130,7 @@ void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t
     target_begin(&t);
     t.worker_version = read_version(e, s, &r->event, &version);
     target_find(e, q, s, now, reported, &t);
-    const enum trigger trigger = trigger_of(q, slot_phase(&e->st, s), facts.reason, &t);
+    const enum trigger trigger = trigger_of(e, s, facts.reason, &t);
     if (t.count > 0 && t.is_plain_move) {
         emit_plain_move(e, slot, now, facts_with_stored_reason(e, s, facts), &t);
     } else if (t.is_unroutable && q->effective.dead_topic.waits_for_route) {
@@ -136,6 +138,7 @@ void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t
             emit_state(e, r);
     } else if (trigger_removes(trigger, slot_phase(&e->st, s))) {
         end_note(q, false, r->image.deliveries);
+        health_note_drop(e, q, s, now);
         if (trigger != ON_DROP_OVERFLOW || !policy_discard_overflow(e, s, now, &facts))
             message_remove(e, s, trigger);
     } else {

@@ -1,0 +1,11 @@
+/* With `protect`, a queue keeps a message that it would otherwise drop, if the message has failed there or was held back
+ * (src/engine/delivery/dead_letters/README.md#dropped-messages). Internal to src/engine/. */
+#pragma once
+
+#include "engine/store/context.h"
+
+/* For a message that its time to live or a length limit ends. True if it becomes a dead letter although its queue drops such messages. */
+bool protect_prevents_drop(const struct engine *e, const struct slot *s);
+
+/* Records whether the queue holds work back. Call it in each review of the queue's health. */
+void held_back_review(struct queue *q, int64_t now);
