@@ -96,6 +96,11 @@ function Summary({ queue, ambiguous }: Data) {
   const failed = [retrying > 0 && count(retrying, 'retrying message'), dead_letters > 0 && count(dead_letters, 'dead letter')].filter(
     Boolean,
   );
+  const { expired = 0, max_length = 0 } = queue.dropped_total ?? {};
+  const dropped = expired + max_length;
+  const reasons = [expired > 0 && `${number(expired)} expired`, max_length > 0 && `${number(max_length)} over the length limit`].filter(
+    Boolean,
+  );
   return (
     <>
       {paused && (
@@ -112,6 +117,7 @@ function Summary({ queue, ambiguous }: Data) {
           No worker has polled since <Time at={no_worker_since} exact />.{' '}
         </>
       )}
+      {dropped > 0 && `${count(dropped, 'message has', 'messages have')} been dropped without a dead letter (${reasons.join(', ')}). `}
       {failed.length > 0 && (
         <>
           <a href={causesHref(queue.queue)}>View the causes of {failed.join(' and ')}</a>.
