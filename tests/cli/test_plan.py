@@ -81,6 +81,35 @@ def test_a_queues_policy(cli):
     assert figures["retry_horizon_seconds"] == 4
 
 
+DROPPING = {"amqp": {"amqp": {"arguments": {"x-message-ttl": 100_000}}}, "servicebus": {"servicebus": {}}}
+
+
+@pytest.mark.parametrize("protocol", DROPPING)
+def test_messages_that_expire_in_an_outage_are_no_dead_letters_without_protect(cli, protocol):
+    ttl = {"ttl_seconds": 100} if protocol == "servicebus" else {}
+    cli.policy(max_retries=5, backoff={"kind": "fixed", "base_seconds": 60}, protocols=DROPPING[protocol], **ttl)
+    done = run("plan", *OUTAGE, "--queue", cli.queue, env=cli.env)
+    figures = json.loads(done.stdout)
+    assert (figures["outage_survived_seconds"], figures["outage_dropped_messages"], figures["outage_dead_letters"]) == (100, 1_000_000, 0)
+    assert "a message that waits for 1m40s expires, and is dropped without a dead letter\n" in done.stderr
+
+    done = run("plan", *OUTAGE, "--queue", cli.queue, "--protect", env=cli.env)
+    figures = json.loads(done.stdout)
+    assert figures["outage_dead_letters"] == 1_000_000 and "outage_dropped_messages" not in figures
+    assert "is dropped without a dead letter, unless it has failed or the queue has held work back" in done.stderr
+
+
+@pytest.mark.parametrize("arguments, drops", [
+    ({}, True),
+    ({"x-overflow": "reject-publish"}, False),
+    ({"x-dead-letter-exchange": "dead"}, False),
+    ({"x-nixie-keep": True}, False),
+])
+def test_a_length_limit_is_named_if_it_drops_messages(cli, arguments, drops):
+    cli.policy(protocols={"amqp": {"arguments": {"x-max-length": 10, **arguments}}})
+    assert ("at the length limit, the oldest message is dropped" in run("plan", "--queue", cli.queue, env=cli.env).stderr) == drops
+
+
 def test_a_jitter_counts_with_its_average(cli):
     cli.policy(max_retries=5, backoff={"kind": "fixed", "base_seconds": 60, "jitter": "full"})
     assert plan("--queue", cli.queue, env=cli.env)["retry_horizon_seconds"] == 120

@@ -135,6 +135,7 @@ struct plan {
     double outage_share;
     bool has_policy; /* more than attempts and a backoff is known */
     bool may_open_breaker;
+    bool drops_over_length; /* a length limit removes messages without a dead letter */
 };
 
 static int wrong(const struct cli *cli, const char *option, const char *value, const char *wanted) {
@@ -226,9 +227,14 @@ static const struct json *find_setting(const struct json *effective, const char 
     return NULL;
 }
 
+static bool has_number(const struct json *effective, const char *name) {
+    const struct json *value = json_get(find_setting(effective, name), "value");
+    return json_is(value, JSON_INTEGER) || json_is(value, JSON_REAL);
+}
+
 static int64_t setting_ms(const struct json *effective, const char *name) {
     const struct json *value = json_get(find_setting(effective, name), "value");
-    return json_is(value, JSON_INTEGER) || json_is(value, JSON_REAL)
+    return has_number(effective, name)
                ? llround(fmin(fmax(json_number(value) * 1000, 0), (double)YEAR_MS))
                : 0;
 }
@@ -272,9 +278,26 @@ static void read_delayed_retry(const struct cli *cli, const struct given *g,
         cli_note(cli, "this plan assumes a limit of %u deliveries", in->attempts);
 }
 
+/* `targeted` has a bit for each reason whose dead letters go to a target. */
+static void read_drops(const struct json *effective, unsigned targeted, struct plan *plan) {
+    struct plan_inputs *in = &plan->in;
+    if (has_number(effective, "max_ttl_seconds")) {
+        const double ttl_s = (double)MAX(setting_ms(effective, "max_ttl_seconds"), 1) / 1000;
+        in->ttl_s = in->ttl_s > 0 ? fmin(in->ttl_s, ttl_s) : ttl_s;
+    }
+    if (!member_is_true(find_setting(effective, "discard_evicted"), "value"))
+        return;
+    in->drops_expired = in->ttl_s > 0 && !(targeted & 1U << REASON_EXPIRED);
+    plan->drops_over_length =
+        (has_number(effective, "max_ready_messages") || has_number(effective, "max_ready_bytes")) &&
+        span_equal_str(member_text(find_setting(effective, "ready_overflow"), "value"),
+                       "drop_oldest") &&
+        !(targeted & 1U << REASON_MAX_LENGTH);
+}
+
 /* Adds the limits and delays that other protocols and pattern policies impose. An older server does not report them. */
 static void read_effective_policy(struct remote *r, const struct given *g, unsigned attempts,
-                                  struct plan *plan) {
+                                  unsigned targeted, struct plan *plan) {
     struct plan_inputs *in = &plan->in;
     remote_begin_queue(r, g->queue);
     buf_add_str(&r->path, "/effective");
@@ -288,6 +311,7 @@ static void read_effective_policy(struct remote *r, const struct given *g, unsig
         in->attempts = (unsigned)MIN(attempts, in->deliveries_max ? in->deliveries_max : UNLIMITED);
     }
     read_delayed_retry(r->cli, g, effective, plan);
+    read_drops(effective, targeted, plan);
 }
 
 /* What was not given is as the queue's policy says. */
@@ -339,7 +363,7 @@ static int read_policy(struct remote *r, const struct given *g, struct plan *pla
     in->has_backoff = true;
     if (in->lease_s < 0)
         in->lease_s = (double)p.lease_ms / 1000;
-    read_effective_policy(r, g, p.max_retries, plan);
+    read_effective_policy(r, g, p.max_retries, texts.target.n > 0 ? p.target_reasons : 0, plan);
     return -1;
 }
 
@@ -358,16 +382,20 @@ struct figure {
     bool is_time;
 };
 
-enum { FIGURES = 9 };
+enum { FIGURES = 10 };
 
 static void list_figures(const struct plan_results *r, struct figure ret[static FIGURES]) {
     const struct figure all[FIGURES] = {
         {"retry_horizon_seconds", "from a message's first attempt to its last", r->horizon_s, true},
         {"max_runs", "runs of a failing message, at most", r->runs_max, false},
-        {"outage_survived_seconds", "a longer outage dead-letters healthy messages", r->survived_s,
-         true},
+        {"outage_survived_seconds",
+         r->outage_drops ? "a longer outage drops healthy messages without a dead letter"
+                         : "a longer outage dead-letters healthy messages",
+         r->survived_s, true},
         {"outage_dead_letters", "healthy messages dead-lettered in the outage", r->outage_dead,
          false},
+        {"outage_dropped_messages", "healthy messages dropped in the outage by their time to live",
+         r->outage_dropped, false},
         {"outage_extra_claims_per_second", "retries per second at the end of the outage",
          r->outage_claims_per_s, false},
         {"poison_per_day", "poison messages per day", r->poison_per_day, false},
@@ -458,6 +486,22 @@ static void note_exceptions(const struct cli *cli, const struct plan *plan,
     buf_release(&horizon);
 }
 
+static void note_drops(const struct cli *cli, const struct plan *plan) {
+    const char *exception =
+        plan->in.protects ? ", unless it has failed or the queue has held work back" : "";
+    if (plan->in.drops_expired) {
+        struct buf ttl = {.max = TEXT_BYTES_MAX};
+        text_add_duration((int64_t)(plan->in.ttl_s * 1000 + 0.5), &ttl);
+        cli_note(cli,
+                 "a message that waits for %.*s expires, and is dropped without a dead letter%s",
+                 (int)ttl.n, (const char *)ttl.p, exception);
+        buf_release(&ttl);
+    }
+    if (plan->drops_over_length)
+        cli_note(cli, "at the length limit, the oldest message is dropped without a dead letter%s",
+                 exception);
+}
+
 static int print(const struct cli *cli, const struct plan *plan) {
     struct plan_results results = plan_compute(&plan->in);
     if (!plan->has_policy) /* they would repeat --attempts and the horizon */
@@ -478,6 +522,7 @@ static int print(const struct cli *cli, const struct plan *plan) {
     const int code = out_check(cli, CLI_DONE);
     if (plan->has_policy)
         note_exceptions(cli, plan, &results);
+    note_drops(cli, plan);
     return code;
 }
 

@@ -83,16 +83,23 @@ struct plan_results plan_compute(const struct plan_inputs *in) {
     bool has_horizon = has_attempts && in->has_backoff;
     bool has_outage = has_rate && has_horizon && in->outage_s >= 0;
     bool has_poison = has_rate && in->poison >= 0, has_handler = in->handler_s >= 0;
-    struct plan_results r = {-1, -1, -1, -1, -1, -1, -1, -1, -1};
+    struct plan_results r = {-1, -1, -1, -1, -1, -1, -1, -1, -1, -1, false};
     if (has_attempts)
         r.runs_max = runs_max(in);
     if (has_horizon) {
         r.horizon_s = retries_within(in, (double)INFINITY).seconds;
-        r.survived_s =
-            fmin(survived_s(in, r.horizon_s), in->ttl_s > 0 ? in->ttl_s : (double)INFINITY);
+        r.survived_s = survived_s(in, r.horizon_s);
+    }
+    if (has_horizon && in->ttl_s > 0 && in->ttl_s <= r.survived_s) {
+        r.survived_s = in->ttl_s;
+        r.outage_drops = in->drops_expired && !in->protects;
     }
     if (has_outage)
         r.outage_dead = fmax(0, in->outage_s - r.survived_s) * in->rate;
+    if (has_outage && r.outage_drops) {
+        r.outage_dropped = r.outage_dead;
+        r.outage_dead = 0;
+    }
     if (has_outage && !in->protects)
         r.outage_claims_per_s = retries_within(in, in->outage_s).count * in->rate;
     if (has_poison)

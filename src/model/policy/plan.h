@@ -30,6 +30,7 @@ struct plan_inputs {
     uint64_t deliveries_max; /* 0 = none */
     bool is_ordered;         /* a failing message blocks its key */
     double ttl_s;            /* 0 = none */
+    bool drops_expired;      /* without a dead letter, unless `protects` keeps them */
 };
 
 struct plan_inputs plan_inputs_none(void);
@@ -48,6 +49,8 @@ struct plan_results {
      * their retries. max(0, outage - survived) * rate
      * With `protects`, this is an upper bound. */
     double outage_dead;
+    /* The same, if their time to live ends first and leaves no dead letter. `outage_dead` is then 0. */
+    double outage_dropped;
     /* Claims a second at the end of the outage that are retries: each delay that ends within the
      * outage adds the rate. rate * |{n < attempts: delay 1 + ... + delay n <= outage}|
      * Missing with `protects`, which suspends them. */
@@ -61,6 +64,8 @@ struct plan_results {
     double poison_workers_limited;
     /* Messages a day whose every attempt fails by chance. rate * one day * transient^attempts */
     double false_dead_per_day;
+    /* An outage beyond `survived_s` drops messages instead of dead-lettering them. */
+    bool outage_drops;
 };
 
 struct plan_results plan_compute(const struct plan_inputs *in);
