@@ -59,13 +59,13 @@ static struct running_message find_running(struct engine *e, const struct queue 
 /* -- dropped messages -------------------------------------------------------------------------- */
 
 /* A worker that has been there throughout, and has finished nothing, ends no streak. Nor does one that only reconnects after a restart
- * of the server. */
+ * of the server, or that finds the queue paused. */
 void lateness_review_drops(struct engine *e, struct queue *q, int64_t now) {
     struct drop_streak *drops = &q->objective_state.drops;
     if (drops->since == 0)
         return;
-    const bool has_returned =
-        drops->unattended_at != 0 && (q->watchers > 0 || q->claimed_at >= drops->unattended_at);
+    const bool has_returned = drops->unattended_at != 0 && q->paused_at == 0 &&
+                              (q->watchers > 0 || q->claimed_at >= drops->unattended_at);
     if (has_returned)
         incidents_note_return(&q->objective_state.incidents);
     if (has_returned || queue_objectives(e, q).finish_ms == 0 ||

@@ -243,11 +243,21 @@ static bool has_had_workers(const struct engine *e, const struct queue *q) {
     return v.role == QUEUE_ROLE_WORK && (v.has_workers || q->claimed_at != 0);
 }
 
+/* True if no worker has asked for work while the message was due. Requests from before a restart are unknown. */
+static bool was_unattended(const struct engine *e, const struct queue *q, const struct slot *s) {
+    const int64_t due_at = slot_due_at(&e->st, s);
+    return q->watchers == 0 && q->count[STATE_PROCESSING] == 0 && q->claimed_at < due_at &&
+           e->first_tick_at <= due_at;
+}
+
 void health_note_drop(struct engine *e, struct queue *q, const struct slot *s, int64_t now) {
     struct drop_streak *drops = &q->objective_state.drops;
-    if (q->effective.objectives.finish_ms != 0 && slot_phase(&e->st, s) == PHASE_LIVE &&
-        (drops->since != 0 || has_had_workers(e, q)))
-        drop_streak_add(drops, now, queue_drop_counts(q));
+    if (q->effective.objectives.finish_ms == 0 || slot_phase(&e->st, s) != PHASE_LIVE ||
+        (drops->since == 0 && !has_had_workers(e, q)))
+        return;
+    drop_streak_add(drops, now, queue_drop_counts(q));
+    if (was_unattended(e, q, s))
+        drops->unattended_at = now;
 }
 
 /* -- final failures ---------------------------------------------------------------------------- */

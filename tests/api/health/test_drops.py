@@ -70,13 +70,22 @@ def test_a_worker_that_returns_to_an_empty_queue_ends_it(start):
     assert produce(site, 60) == "healthy"
 
 
+def test_a_return_is_noticed_after_a_short_absence_too(start):
+    site = work_queue(start, ttl_seconds=2, objectives={"finish_seconds": 10})
+    for _ in range(8):
+        site.send()
+        state = site.wait(2)
+    assert state == "stalled" and site.reason().endswith("no worker asks for work")
+    site.claim()
+    assert site.wait(2) == "healthy" and site.incidents() == []
+
+
 def test_a_worker_that_polls_a_paused_queue_ends_nothing(start):
     site = work_queue(start)
     site.queue.pause()
-    for _ in range(140):
+    for _ in range(14):
         site.claim()
-        site.send()
-        state = site.wait(30)
+        state = produce(site, 5)
     assert state == "stalled"
     assert site.documents()[0]["summary"].endswith("the queue is paused. Next: resume the queue with `nixie resume jobs`")
 
