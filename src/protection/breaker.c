@@ -113,7 +113,7 @@ static void count(struct breaker *b, const struct breaker_policy *p,
         return;
     struct outcome_run run = {end->delivery->worker, 1, !is_failure, end->now};
     runs_add(&seen->by_worker, end->now - p->window_ms, run);
-    run.scope = end->delivery->key;
+    run.scope = key_is_task(end->delivery->key) ? 0 : end->delivery->key;
     runs_add(&seen->by_key, end->now - p->window_ms, run);
 }
 

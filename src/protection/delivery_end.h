@@ -32,6 +32,17 @@ struct tracked_delivery {
     bool has_own_wait : 1;   /* a rule or the consumer has set the wait for its retry */
 };
 
+/* A message without a key has the name of its task instead, if that is known. This bit of `key` tells them apart. */
+#define KEY_TASK_BIT (UINT32_C(1) << 31)
+
+static inline uint32_t key_of_hash(uint64_t hash, bool is_task) {
+    return is_task ? (uint32_t)hash | KEY_TASK_BIT : ((uint32_t)hash | 1) & ~KEY_TASK_BIT;
+}
+
+static inline bool key_is_task(uint32_t key) {
+    return key & KEY_TASK_BIT;
+}
+
 enum delivery_result {
     DELIVERY_RETURNED, /* which says nothing about the consumer */
     DELIVERY_SUCCEEDED,

@@ -22,12 +22,14 @@ static void init(struct protection *p) {
     scopes_init(&p->workers);
     scopes_init(&p->hosts);
     scopes_init(&p->keys);
+    scopes_init(&p->tasks);
 }
 
 static void release(struct protection *p) {
     scopes_release(&p->workers);
     scopes_release(&p->hosts);
     scopes_release(&p->keys);
+    scopes_release(&p->tasks);
 }
 
 struct protection *protection_new(void) {
@@ -48,7 +50,8 @@ static size_t scopes_bytes(const struct scopes *all) {
 }
 
 size_t protection_bytes(const struct protection *p) {
-    return sizeof *p + scopes_bytes(&p->workers) + scopes_bytes(&p->hosts) + scopes_bytes(&p->keys);
+    return sizeof *p + scopes_bytes(&p->workers) + scopes_bytes(&p->hosts) +
+           scopes_bytes(&p->keys) + scopes_bytes(&p->tasks);
 }
 
 void protection_reset(struct protection *p, int64_t now) {
@@ -183,6 +186,15 @@ bool protection_has_keys(const struct protection *p) {
     return p->keys.table.count > 0;
 }
 
+bool protection_watches_tasks(struct protection *p, const struct effective_policy *policy,
+                              int64_t now) {
+    if (p->tasks.table.count > 0 && now - p->task_failed_at > policy->outage_ms) {
+        scopes_release(&p->tasks);
+        scopes_init(&p->tasks);
+    }
+    return p->tasks.table.count > 0;
+}
+
 /* Adds the scope if it is missing. */
 static struct failure_scope *inherit(struct scopes *all, uint32_t id,
                                      const struct failure_scope *parent, int64_t now) {
@@ -232,14 +244,18 @@ static void scope_note_success(struct protection *p, struct failure_scope *s,
     }
 }
 
+static struct failure_scope *key_scope_use(struct protection *p, uint32_t key, int64_t now) {
+    return scope_use(key_is_task(key) ? &p->tasks : &p->keys, key, now);
+}
+
 static void note_success(struct protection *p, const struct delivery_end *end) {
     const struct tracked_delivery *d = end->delivery;
     if (d->worker != 0) {
         scope_note_success(p, scope_use(&p->workers, d->worker, end->now), end);
         scope_note_success(p, scope_use(&p->hosts, d->host, end->now), end);
     }
-    if (d->key != 0 && scope_find(&p->keys, d->key) != NULL)
-        scope_note_success(p, scope_use(&p->keys, d->key, end->now), end);
+    if (d->key != 0 && key_scope_find(p, d->key) != NULL)
+        scope_note_success(p, key_scope_use(p, d->key, end->now), end);
     if (d->was_suspended) {
         p->credit += 2;
         gate_change(&p->probes, GATE_FLOWING, end->now);
@@ -281,9 +297,11 @@ static void scope_note_failure(struct protection *p, struct failure_scope *scope
 static void note_key_failure(struct protection *p, const struct delivery_end *end, bool is_new) {
     if (end->delivery->key == 0 || end->is_ordered)
         return;
-    struct failure_scope *key = scope_use(&p->keys, end->delivery->key, end->now);
+    struct failure_scope *key = key_scope_use(p, end->delivery->key, end->now);
     scope_note_failure(p, key, end, is_new);
     key->name = end->key;
+    if (key_is_task(end->delivery->key))
+        p->task_failed_at = end->now;
 }
 
 void protection_note_stored(struct protection *p, const struct delivery_end *failure) {

@@ -2,7 +2,7 @@
  * and is bounded and not durable. Pure functions; one owner.
  *
  * The queue *works* for a message if, since its first failure, 1 / outage_share new messages have succeeded; if less than that share
- * of the new messages fail; and if its key is not failing.
+ * of the new messages fail; and if its key is not failing. Without a key, the name of its task serves as one (delivery_end.h).
  *
  * P1 A retry is suspended while the queue does not work for it, and a failure at such a time is free. A first failure has no such
  *    evidence yet. It counts unless the outage is evident, but is never fatal.
@@ -63,6 +63,9 @@ bool protection_avoids(const struct protection *p, const struct work_request *r,
                        const struct tracked_delivery *d, int64_t waited_ms, bool is_last_delivery);
 /* False if the keys of successful messages do not matter. */
 bool protection_has_keys(const struct protection *p);
+/* The same for the names of tasks. It forgets them once none has failed for the longest outage, so call it before reading a name. */
+bool protection_watches_tasks(struct protection *p, const struct effective_policy *policy,
+                              int64_t now);
 /* Call it before `d` describes the new delivery. */
 void protection_note_delivery(struct protection *p, const struct work_request *r,
                               struct tracked_delivery *d);
@@ -114,6 +117,8 @@ bool protection_suspends(const struct protection *p, const struct retry_facts *m
 /* The time after which a message is neither suspended nor excused by an outage. */
 int64_t protection_deadline(const struct retry_facts *m);
 bool protection_key_is_failing(const struct protection *p, uint32_t key);
+/* True if the message waits for its key, and not for the whole queue. */
+bool protection_holds_by_key(const struct protection *p, const struct retry_facts *m);
 /* P2: returns `m->now` and uses up a probe or a success if the suspended message goes now. Otherwise the earliest time of its probe. */
 int64_t protection_resume(struct protection *p, const struct retry_facts *m, bool may_probe);
 /* Resumes all messages that have failed so far, and forgets the evidence. */

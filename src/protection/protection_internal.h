@@ -28,11 +28,11 @@ struct version {
 
 struct protection {
     struct failure_scope queue;
-    struct scopes workers, hosts, keys;
+    struct scopes workers, hosts, keys, tasks;
     struct recent_counts outcomes;
     uint32_t events, failures; /* totals, modulo 2^32 */
     uint64_t possible_polls;   /* P6: new messages whose outcome has not been counted */
-    int64_t succeeded_at, failed_at;
+    int64_t succeeded_at, failed_at, task_failed_at;
     int64_t outage_since; /* 0 = the failures are below the share */
     int64_t reset_at;
     uint64_t shortened_waits; /* counts the events that may let a slowed worker go on sooner */
@@ -51,6 +51,11 @@ struct protection {
 
 static inline bool is_slowed(const struct failure_scope *s) {
     return s != NULL && s->streak.gate.state == GATE_PROBING;
+}
+
+/* May be NULL. */
+static inline const struct failure_scope *key_scope_find(const struct protection *p, uint32_t key) {
+    return scope_find(key_is_task(key) ? &p->tasks : &p->keys, key);
 }
 
 static inline uint32_t streak_recent_failures(const struct streak *s, int64_t now) {

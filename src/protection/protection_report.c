@@ -33,6 +33,7 @@ bool protection_review(struct protection *p, int64_t now, uint64_t suspended, ui
         p->has_slowed |= review_scopes(&p->workers, now);
         p->has_slowed |= review_scopes(&p->hosts, now);
         p->has_slowed |= review_scopes(&p->keys, now);
+        p->has_slowed |= review_scopes(&p->tasks, now);
     }
     return p->has_slowed || suspended > 0;
 }
@@ -71,6 +72,10 @@ struct slowdown protection_slowdown(const struct protection *p) {
     out.is_only_worker = out.count == 1 && is_slowed(&p->queue);
     if (out.count == 0 && !is_slowed(&p->queue))
         out = describe_slowed(SLOWDOWN_KEY, &p->keys);
+    if (out.count == 0 && !is_slowed(&p->queue) && p->suspension_since == 0) {
+        out = describe_slowed(SLOWDOWN_KEY, &p->tasks);
+        out.is_task = out.count > 0;
+    }
     if (out.count > 0 || p->suspension_since == 0)
         return out;
     out = describe(SLOWDOWN_OUTAGE, &p->queue);

@@ -26,12 +26,18 @@ static bool is_outage(const struct protection *p, const struct retry_facts *m) {
 }
 
 bool protection_key_is_failing(const struct protection *p, uint32_t key) {
-    const struct failure_scope *s = scope_find(&p->keys, key);
+    const struct failure_scope *s = key_scope_find(p, key);
     return s != NULL && s->streak.failures >= SEVERAL_MESSAGES;
 }
 
+/* Many queues have only one kind of task, whose outage is that of the queue. */
+bool protection_holds_by_key(const struct protection *p, const struct retry_facts *m) {
+    const uint32_t key = m->delivery->key;
+    return protection_key_is_failing(p, key) && !(key_is_task(key) && is_outage(p, m));
+}
+
 static bool queue_works(const struct protection *p, const struct retry_facts *m) {
-    if (is_outage(p, m) || protection_key_is_failing(p, m->delivery->key))
+    if (is_outage(p, m) || (protection_key_is_failing(p, m->delivery->key) && !m->is_queue_filling))
         return false;
     if (m->first_failed_at == 0)
         return true;
@@ -61,7 +67,7 @@ static uint64_t failing_needed(const struct retry_facts *m) {
 
 /* They may be dead already, and the successes of other keys end the queue's streak. */
 static uint32_t recent_key_failures(const struct protection *p, const struct retry_facts *m) {
-    const struct failure_scope *key = scope_find(&p->keys, m->delivery->key);
+    const struct failure_scope *key = key_scope_find(p, m->delivery->key);
     return key != NULL ? streak_recent_failures(&key->streak, m->now) : 0;
 }
 
@@ -115,7 +121,7 @@ bool protection_suspends(const struct protection *p, const struct retry_facts *m
 
 /* The failures of one key do not count as the queue's while other keys succeed. */
 static int64_t last_failure_at(const struct protection *p, const struct retry_facts *m) {
-    const struct failure_scope *key = scope_find(&p->keys, m->delivery->key);
+    const struct failure_scope *key = key_scope_find(p, m->delivery->key);
     return MAX(p->failed_at, key != NULL ? key->streak.last_at : 0);
 }
 

@@ -39,7 +39,7 @@ void slowdown_describe(const struct slowdown *s, struct buf *out) {
         break;
     case SLOWDOWN_KEY:
         buf_add_str(out, "the retries of ");
-        add_subject(s, "key", out);
+        add_subject(s, s->is_task ? "task" : "key", out);
         buf_add_str(out, " are slowed: every attempt has failed");
         break;
     case SLOWDOWN_OUTAGE:

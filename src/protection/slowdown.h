@@ -24,6 +24,7 @@ struct slowdown {
     uint16_t port;
     struct span error;   /* its class */
     bool is_only_worker; /* no other worker succeeds, so it may be an outage */
+    bool is_task;        /* the key is the name of a task */
     bool is_suspension;  /* an outage holds back only the retries */
 };
 

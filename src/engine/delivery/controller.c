@@ -6,10 +6,12 @@
 #include "engine/delivery/recovery.h"
 #include "engine/delivery/suspension.h"
 #include "engine/inspect/causes/failing.h"
+#include "engine/store/prefetch.h"
 #include "engine/store/read.h"
 #include "model/content/mask.h"
 #include "model/content/quotes.h"
 #include "model/dialect/attempt.h"
+#include "model/dialect/workflow.h"
 #include "model/policy/policy_extensions.h"
 
 #include <sys/param.h>
@@ -24,7 +26,35 @@ static struct record_message read_head(struct engine *e, const struct slot *s) {
 }
 
 static uint32_t hash_key(const struct engine *e, struct span key) {
-    return key.n > 0 ? (uint32_t)hash64(key, e->st.hash_seed) | 1 : 0;
+    return key.n > 0 ? key_of_hash(hash64(key, e->st.hash_seed), false) : 0;
+}
+
+static bool read_task_name(struct engine *e, const struct slot *s,
+                           const struct record_message *head, struct buf *out) {
+    if (task_name_in_headers(head->headers, out))
+        return true;
+    struct record_message m;
+    read_message_head(e, s, &e->keys, &m);
+    return task_name_in_payload(m.headers, m.payload, out);
+}
+
+/* Gives the event the message's key or, under `protect`, the name of its task. It invalidates `head`. */
+static void set_key(struct engine *e, const struct slot *s, const struct record_message *head,
+                    struct delivery_end *end) {
+    scope_text_set(&end->key, head->key);
+    end->delivery->key = hash_key(e, head->key);
+    if (head->key.n > 0 || !queue_at(&e->st, s->queue)->effective.protects)
+        return;
+    struct buf name = {.max = SIZE_MAX};
+    if (read_task_name(e, s, head, &name)) {
+        scope_text_set(&end->key, buf_span(&name));
+        end->delivery->key = key_of_hash(hash64(buf_span(&name), e->st.hash_seed), true);
+    }
+    buf_release(&name);
+}
+
+static bool watches_tasks(struct queue *q, int64_t now) {
+    return q->effective.protects && protection_watches_tasks(protection_of(q), &q->effective, now);
 }
 
 /* -- deliveries ------------------------------------------------------------------------------- */
@@ -50,8 +80,9 @@ void controller_note_delivery(struct engine *e, const struct slot *s,
         pushback_note_delivery(q, s);
     struct tracked_delivery *d = delivery_begin(&e->st, s);
     /* Reading the key adds 6% to a cycle, and a success matters only for a key that has failed. */
-    if (!d->is_known && (q->effective.base.breaker.is_on ||
-                         (r->is_protected && protection_has_keys(protection_of(q)))))
+    if (!d->is_known && d->key == 0 &&
+        (q->effective.base.breaker.is_on ||
+         (r->is_protected && protection_has_keys(protection_of(q)))))
         d->key = hash_key(e, read_head(e, s).key);
     d->is_misplaced = false;
     if (r->is_protected)
@@ -71,7 +102,8 @@ void controller_note_delivery(struct engine *e, const struct slot *s,
 struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int64_t now,
                                     enum delivery_result result) {
     struct delivery_end end = {.result = result, .now = now};
-    if (!queue_is_tracked(queue_at(&e->st, s->queue)))
+    struct queue *q = queue_at(&e->st, s->queue);
+    if (!queue_is_tracked(q))
         return end;
     const struct extra *x = slot_extra(&e->st, s);
     /* A letter in a dead-letter queue keeps the time of a failure elsewhere. */
@@ -79,6 +111,12 @@ struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int6
         end.repeated_since = MAX(x->first_failed_at, 1);
     end.delivery = delivery_need(&e->st, s);
     end.is_ordered = result == DELIVERY_FAILED && !s->is_resent && slot_is_ordered(&e->st, s);
+    /* A name is read now and not at the claim, because a worker may prefetch many tasks before the first one fails. */
+    if (watches_tasks(q, now) && result == DELIVERY_SUCCEEDED && end.delivery->key == 0 &&
+        message_prefetch(e, s, PREFETCH_RECORD)) {
+        const struct record_message head = read_head(e, s);
+        set_key(e, s, &head, &end);
+    }
     return end;
 }
 
@@ -99,9 +137,8 @@ struct judgement controller_judge(struct engine *e, const struct slot *s,
     if (!end->is_for_protection)
         return (struct judgement){0};
     const struct record_message m = read_head(e, s);
-    scope_text_set(&end->key, m.key);
     end->is_retry_copy = !d->has_failed && is_retry_copy(&m);
-    d->key = hash_key(e, m.key);
+    set_key(e, s, &m, end);
     d->is_lost = end->is_lost;
     d->has_retry_route = end->has_retry_route;
     if (!queue_protects_now(q, end->now))
@@ -133,12 +170,12 @@ void controller_note_end(struct engine *e, struct queue *q, const struct deliver
 void controller_note_stored(struct engine *e, const struct slot *s, int64_t now) {
     if (!message_may_be_protected(e, s))
         return;
-    struct delivery_end end = delivery_end_of(e, s, now, DELIVERY_FAILED);
+    struct delivery_end end =
+        delivery_end_of(e, s, MAX(now, (int64_t)s->updated_at), DELIVERY_FAILED);
     if (!end.delivery || end.delivery->is_known || end.delivery->key != 0)
         return;
-    const struct span key = read_head(e, s).key;
-    scope_text_set(&end.key, key);
-    end.delivery->key = hash_key(e, key);
+    const struct record_message head = read_head(e, s);
+    set_key(e, s, &head, &end);
     protection_note_stored(protection_of(queue_at(&e->st, s->queue)), &end);
 }
 
@@ -167,6 +204,9 @@ static struct slowdown find_slowdown(const struct queue *q) {
     /* A slowdown raises the breaker's alert, which suspended retries alone do not justify. */
     const struct slowdown s = protection_slowdown(g->protection);
     if (s.is_suspension && !q->effective.protects)
+        return (struct slowdown){0};
+    /* A task whose failures are final has no retries. */
+    if (s.is_task && q->suspended == 0)
         return (struct slowdown){0};
     return s;
 }

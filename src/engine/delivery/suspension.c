@@ -67,7 +67,7 @@ static void make_ready(struct engine_state *st, uint32_t i) {
 static enum suspended_list list_for(const struct protection *p, const struct retry_facts *m) {
     if (m->is_blocked)
         return SUSPENDED_BLOCKED;
-    return protection_key_is_failing(p, m->delivery->key) ? SUSPENDED_BY_KEY : SUSPENDED_GENERAL;
+    return protection_holds_by_key(p, m) ? SUSPENDED_BY_KEY : SUSPENDED_GENERAL;
 }
 
 /* Returns false if the message need not wait. */

@@ -2,6 +2,8 @@
 
 #include "base/json_member.h"
 #include "model/content/content.h"
+#include "model/dialect/task_limit.h"
+#include "model/dialect/text.h"
 #include "model/xsd.h"
 
 #include <string.h>
@@ -26,6 +28,48 @@ static void task_init(struct task *t, struct span headers, struct span payload) 
 static void task_release(struct task *t) {
     json_free(t->own_headers);
     content_release(&t->content);
+}
+
+/* An application may use the same member, so a second one must show the framework. */
+static struct span name_beside(const struct json *object, const char *name, const char *sign) {
+    return json_get(object, sign) != NULL ? member_text(object, name) : (struct span){0};
+}
+
+static struct span protocol_1_name(const struct json *body) {
+    return json_get(body, "args") != NULL ? name_beside(body, "task", "id") : (struct span){0};
+}
+
+static bool add_name(struct span name, struct buf *out) {
+    buf_add_span(out, name);
+    return name.n > 0;
+}
+
+bool task_name_in_headers(struct span headers, struct buf *out) {
+    if (!text_contains(headers, "\"task"))
+        return false;
+    struct json *parsed = json_parse_container(headers);
+    const bool has_name = add_name(name_beside(parsed, "task", "id"), out) ||
+                          add_name(name_beside(parsed, "task_name", "task_id"), out);
+    json_free(parsed);
+    return has_name;
+}
+
+/* Of a compressed task in protocol 1, only kombu's header is readable. */
+bool task_name_in_payload(struct span headers, struct span payload, struct buf *out) {
+    if (payload.p == NULL)
+        return false;
+    const struct span prefix = span_of(payload.p, MIN(payload.n, TASK_PREFIX_BYTES));
+    if (!task_limit_may_follow(prefix) && !text_contains(prefix, "\"task\"") &&
+        !text_contains(headers, "\"compression\""))
+        return false;
+    struct task t;
+    task_init(&t, (struct span){0}, payload);
+    const bool has_name = add_name(name_beside(t.headers, "task", "id"), out) ||
+                          add_name(protocol_1_name(t.body), out) ||
+                          add_name(name_beside(t.body, "actor_name", "message_id"), out) ||
+                          add_name(name_beside(t.body, "displayName", "maxTries"), out);
+    task_release(&t);
+    return has_name;
 }
 
 /* Celery polls a chord by retrying a task. A message in Dramatiq's delay queue has an `eta`. */
@@ -101,10 +145,13 @@ static bool step_names_chord(const struct json *step) {
     return false;
 }
 
-/* The body is [args, kwargs, {"chord": ..., "chain": [...]}]. */
+/* The body is [args, kwargs, {"chord": ..., "chain": [...], "errbacks": [...]}]. */
+static const struct json *links_of(const struct json *body) {
+    return json_is(body, JSON_ARRAY) && json_count(body) == 3 ? json_at(body, 2) : NULL;
+}
+
 static bool body_names_chord(const struct json *body) {
-    const struct json *links =
-        json_is(body, JSON_ARRAY) && json_count(body) == 3 ? json_at(body, 2) : NULL;
+    const struct json *links = links_of(body);
     const struct json *chain = json_get(links, "chain");
     for (size_t i = 0; json_is(chain, JSON_ARRAY) && i < json_count(chain); i++)
         if (step_names_chord(json_at(chain, i)))
@@ -119,13 +166,61 @@ static bool is_protocol_1_member(const struct json *body) {
 }
 
 /* If the body is pickled or unread, any member of a group may be in a chord. */
+static enum celery_kind kind_of(const struct task *t) {
+    const bool is_task = member_text(t->headers, "task").n > 0;
+    const bool is_member = !is_task          ? is_protocol_1_member(t->body)
+                           : t->body != NULL ? body_names_chord(t->body)
+                                             : member_text(t->headers, "group").n > 0;
+    return is_member ? CELERY_CHORD_MEMBER : is_task ? CELERY_TASK : CELERY_NONE;
+}
+
 enum celery_kind celery_kind_of(struct span headers, struct span payload) {
     struct task t;
     task_init(&t, headers, payload);
-    const bool is_task = member_text(t.headers, "task").n > 0;
-    const bool is_member = !is_task         ? is_protocol_1_member(t.body)
-                           : t.body != NULL ? body_names_chord(t.body)
-                                            : member_text(t.headers, "group").n > 0;
+    const enum celery_kind kind = kind_of(&t);
     task_release(&t);
-    return is_member ? CELERY_CHORD_MEMBER : is_task ? CELERY_TASK : CELERY_NONE;
+    return kind;
+}
+
+/* Finds the key "errbacks" with a list as its value, in pickle protocols 2 to 5. The protocols differ in how they write the key's
+ * length before it, and in the opcode that memoizes it. */
+static bool pickle_has_errbacks(struct span body) {
+    enum { PROTO = 0x80, MEMOIZE = 0x94, BINPUT = 'q', LONG_BINPUT = 'r', EMPTY_LIST = ']' };
+    static const char key[] = "errbacks";
+    if (body.p == NULL || body.n == 0 || body.p[0] != PROTO)
+        return false;
+    for (struct span rest = text_after(body, key); rest.n > 0; rest = text_after(rest, key)) {
+        const uint8_t before = *(rest.p - sizeof key), opcode = rest.p[0];
+        const size_t memo_bytes = opcode == MEMOIZE       ? 1
+                                  : opcode == BINPUT      ? 2
+                                  : opcode == LONG_BINPUT ? 5
+                                                          : SIZE_MAX;
+        if ((before == 0 || before == strlen(key)) && memo_bytes < rest.n &&
+            rest.p[memo_bytes] == EMPTY_LIST)
+            return true;
+    }
+    return false;
+}
+
+/* Celery copies the error callbacks of a chain to each of its tasks. */
+static bool has_errbacks(const struct task *t) {
+    if (t->body == NULL)
+        return pickle_has_errbacks(content_last(&t->content)->text);
+    const struct json *links = member_text(t->headers, "task").n > 0 ? links_of(t->body)
+                               : protocol_1_name(t->body).n > 0      ? t->body
+                                                                     : NULL;
+    return json_count(json_get(links, "errbacks")) > 0;
+}
+
+bool celery_failure_is_final(struct span headers, struct span payload) {
+    struct task t;
+    task_init(&t, headers, payload);
+    const bool is_final = kind_of(&t) == CELERY_CHORD_MEMBER || has_errbacks(&t);
+    task_release(&t);
+    return is_final;
+}
+
+/* The same text is in clients/python/nixie/_celery_final.py. */
+bool celery_trace_is_final(struct span trace) {
+    return span_ends_with(trace, "\nCelery has made this failure final.\n");
 }

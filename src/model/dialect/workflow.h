@@ -4,6 +4,11 @@
 
 #include "base/bytes.h"
 
+/* Both append the name of a task, and return false for other messages, for which they are fast. The first knows Celery and Taskiq. The
+ * second knows Celery's wrapper and its task protocol 1, Dramatiq and Laravel. */
+bool task_name_in_headers(struct span headers, struct buf *out);
+bool task_name_in_payload(struct span headers, struct span payload, struct buf *out);
+
 /* True if the framework republishes the task because it is waiting, and not because it failed. */
 bool task_is_timer(struct span headers, struct span payload);
 
@@ -28,3 +33,7 @@ enum celery_kind {
     CELERY_CHORD_MEMBER /* a chord waits for the task, or for its chain */
 };
 enum celery_kind celery_kind_of(struct span headers, struct span payload);
+/* True if Celery acts on the task's failure before it rejects the task: it fails a chord, or calls error callbacks. */
+bool celery_failure_is_final(struct span headers, struct span payload);
+/* True if the Celery hook has ended this reported trace with its note that the failure is final. */
+bool celery_trace_is_final(struct span trace);
