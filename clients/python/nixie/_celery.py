@@ -17,14 +17,16 @@ from functools import partial
 from typing import Any
 
 from celery import bootsteps, signals, states  # type: ignore[import]
-from celery.exceptions import Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
+from celery.exceptions import NotRegistered, Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
 from kombu.compression import compress  # type: ignore[import]
 
 from ._arguments import UID_HEADER
 from ._celery_chords import prepare_rerun
+from ._celery_final import is_final, with_note
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
 from ._celery_sqs import survive_sqs_outages
+from ._errors import describe
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
@@ -46,6 +48,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
             survive_sqs_outages(consumer)
+            consumer.on_unknown_task = partial(on_unknown_task, consumer.on_unknown_task)
             if dead_letters:
                 override_tasks(app)
                 keep_running_jobs(consumer)
@@ -62,7 +65,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             keep_uid_for_retries(task.request)
             prepare_rerun(task, reopen_chords)
 
-    def report(task_id: str, request: Mapping[str, Any], error: BaseException, **overrides: str) -> None:
+    def report(task_id: str, request: Mapping[str, Any], error: BaseException, /, **overrides: str) -> None:
         message_id = (request.get("properties") or {}).get(REPORT_ID, task_id)
         for queue in possible_queues(app, request):
             reporter._report(error, partial(locate, queue, message_id), **overrides)
@@ -71,13 +74,30 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
         if task.app is app and not task.request.is_eager and state in (states.FAILURE, states.REJECTED):
             error = unwrap(retval)
             if isinstance(error, BaseException) and not is_expected(task, type(retval)):
-                report(task_id, vars(task.request), error)
+                request = vars(task.request)
+                overrides = {"detail": with_note(describe(error)["detail"])} if is_final(task, request, retval) else {}
+                report(task_id, request, error, **overrides)
+
+    def on_unknown_task(original: Any, body: Any, message: Any, error: BaseException) -> Any:
+        """Celery's signal comes only after the rejection. A fingerprint gives each name its own cause."""
+        try:
+            has_headers = {"id", "task"} <= message.headers.keys()
+            name = (message.headers if has_headers else message.payload)["task"]
+            text = f"task {name} is not registered"
+            report(message.headers["id"] if has_headers else protocol_1_id(message),
+                   {"properties": message.properties, "delivery_info": message.delivery_info}, NotRegistered(name),
+                   error=text, detail="", fingerprint=text)
+        except Exception:
+            log.exception("cannot report an unregistered task")
+        return original(body, message, error)
 
     def on_pool_failure(request: Any, error: Any) -> None:
         if request.acknowledged or isinstance(error, Exception) and not isinstance(error, WorkerLostError | TimeLimitExceeded):
             return
         try:
-            report(request.id, request.request_dict, error, detail=task_trace(request.task, error))
+            trace = task_trace(request.task, error)
+            report(request.id, request.request_dict, error,
+                   detail=with_note(trace) if is_final(request.task, vars(request._context), error) else trace)
             if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on(request.task, "timeout"):
                 request.reject(requeue=False)  # recent versions would requeue it without a limit
         except Exception:

@@ -109,7 +109,7 @@ class Reporter:
         renamed._worker = worker
         return renamed
 
-    def _report(self, error: BaseException, locate: Locator, **overrides: str) -> None:
+    def _report(self, error: BaseException, locate: Locator, /, **overrides: str) -> None:
         try:
             queue, found = locate()
             keys: dict[str, object] = {name: value.decode(errors="replace") if isinstance(value, bytes) else str(value)

@@ -61,13 +61,23 @@ static bool retries_rejected(const struct engine *e, const struct slot *s,
                                        slot_is_letter_copy(s, slot_letter(&e->st, s)));
 }
 
-/* Celery counts a member as failed before it rejects it. A retry that succeeds would hide the failed chord, so `protect` makes none. */
-static bool fails_chord(struct engine *e, const struct slot *s, const struct settle *item) {
+bool is_reported_as_final(struct engine *e, const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    struct record_event error;
+    return q->effective.protects && !(sets_retry_rejected(q) && q->effective.retries_rejected) &&
+           error_find_specific(e, s, false, &error) && celery_trace_is_final(error.detail);
+}
+
+/* Celery fails a chord and calls error callbacks before it rejects a task. A retry would repeat that, or succeed after an error callback
+ * has undone the order, so `protect` makes none. */
+static bool is_final_for_celery(struct engine *e, const struct slot *s, const struct settle *item) {
     if (item->action != SETTLE_REJECT || sets_retry_rejected(queue_at(&e->st, s->queue)))
         return false;
+    if (is_reported_as_final(e, s))
+        return true;
     struct record_message m;
     read_message_head(e, s, &e->message, &m);
-    return celery_kind_of(message_headers(e, &m), m.payload) == CELERY_CHORD_MEMBER;
+    return celery_failure_is_final(message_headers(e, &m), m.payload);
 }
 
 /* True if `protect` leaves the retries to a dead-letter route that returns, as through a delay queue. */
@@ -103,7 +113,7 @@ void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struc
         retries_rejected(e, s, item) && item->tried == WAS_TRIED &&
         !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
     /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
-    if (is_failure && !s->has_successor && !fails_chord(e, s, item)) {
+    if (is_failure && !s->has_successor && !is_final_for_celery(e, s, item)) {
         fail_rejected(e, s, now, item, item->action == SETTLE_REJECT && has_retry_route(e, s, now));
     } else if (item->action == SETTLE_RETURN) {
         return_message(e, s, now, item);

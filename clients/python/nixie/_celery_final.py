@@ -1,0 +1,38 @@
+"""Tells Nixie which failures Celery or the task has made final, so that `protect` does not retry them.
+
+The reported trace ends with a note. That needs no new member in the report, so every release of the server accepts and stores it.
+"""
+from collections.abc import Mapping
+from typing import Any
+
+from celery.exceptions import Reject, WorkerLostError  # type: ignore[import]
+
+from ._errors import cut_middle
+
+NOTE = "Celery has made this failure final.\n"  # the same text is in src/model/dialect/workflow.c
+TRACE_BYTES_MAX = 31 * 1024  # the server shortens a trace above 32 KiB, and might drop the note
+
+
+def is_final(task: Any, request: Mapping[str, Any], error: Any) -> bool:
+    """`error` is the exception as the task or the pool raised it."""
+    if isinstance(error, Reject):
+        return not error.requeue
+    if isinstance(error, WorkerLostError) and task.reject_on_worker_lost:
+        return False
+    return has_consequences(request) or forbids_retry(task, error)
+
+
+def has_consequences(request: Mapping[str, Any]) -> bool:
+    """Celery calls the error callbacks, and fails the chord, after each failed run."""
+    steps = request.get("chain") or ()
+    return bool(request.get("errbacks") or request.get("chord") or any(step.get("options", {}).get("chord") for step in steps))
+
+
+def forbids_retry(task: Any, error: Any) -> bool:
+    """`retry(max_retries=...)` leaves its argument in `override_max_retries`."""
+    limits = task.max_retries, (getattr(task, "retry_kwargs", None) or {}).get("max_retries"), getattr(task, "override_max_retries", None)
+    return 0 in limits or isinstance(error, tuple(getattr(task, "dont_autoretry_for", None) or ()))
+
+
+def with_note(trace: str) -> str:
+    return cut_middle(trace, TRACE_BYTES_MAX).rstrip("\n") + "\n" + NOTE

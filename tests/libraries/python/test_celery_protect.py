@@ -1,0 +1,75 @@
+"""Which failures of real Celery workers `protect` retries."""
+import pytest
+
+from lib import celery_workers as fixtures
+
+broker, celery_packages, celery_worker, tasks = fixtures.broker, fixtures.celery_packages, fixtures.celery_worker, fixtures.tasks
+
+PROTECT = {"protect": True, "backoff": {"kind": "fixed", "base_seconds": 3600}}
+TASKS = """
+from celery.exceptions import Reject
+os.environ["C_FORCE_ROOT"] = "1"  # for pickle
+app.conf.update(accept_content=["json", "pickle"], worker_lost_wait=1, task_annotations={"annotated": {"max_retries": 0}})
+
+def fail(*_):
+    charge("bad")
+
+def reject():
+    raise Reject("invalid")
+
+def task(name, function=fail, **options):
+    function.__name__ = name  # Celery refuses that of a lambda
+    return app.task(function, name=name, **options)
+
+refund = task("refund", lambda name: note(name))
+
+def send(name, *arguments, **options):
+    task(name, *arguments, **options).apply_async(link_error=refund.si(name))
+"""
+FINAL = """
+send("linked")
+send("pickled", serializer="pickle")
+send("timed_out", lambda: time.sleep(60), time_limit=1)
+send("killed", lambda: os.kill(os.getpid(), 9))
+(task("chained").si() | refund.si("next")).apply_async(link_error=refund.si("chained"))
+task("once", max_retries=0).delay()
+task("annotated").delay()
+task("keywords", autoretry_for=[Exception], retry_kwargs={"max_retries": 0}).delay()
+task("argument", lambda self: self.retry(max_retries=0), bind=True).delay()
+task("excluded", dont_autoretry_for=[TimeoutError]).delay()
+task("rejected", reject).delay()
+task("long_trace", lambda: exec("raise ExceptionGroup('many', [KeyError(str(n) * 8000) for n in range(9)])"), max_retries=0).delay()
+"""
+ORDINARY = """
+task("ordinary").delay()
+task("exhausted", autoretry_for=[Exception], max_retries=1, default_retry_delay=0).delay()
+task("hung", lambda: time.sleep(60), time_limit=1).delay()
+"""
+
+
+def names(tasks, status):
+    return sorted(message["headers"]["task"] for message in tasks.all(status=status))
+
+
+def test_only_ordinary_failures_are_retried(celery_worker, tasks):
+    tasks.put(**PROTECT)
+    worker = celery_worker(TASKS + FINAL + ORDINARY)
+    worker.wait_for(lambda: len(worker.notes()) >= 5 and tasks.counts()["ready"] + tasks.counts()["processing"] == 0)
+    assert names(tasks, "pending") == ["exhausted", "hung", "ordinary"] and tasks.counts()["dead"] == 12
+    assert set(worker.notes()) == {"chained", "killed", "linked", "pickled", "timed_out"}
+    assert {group["error_class"] for group in tasks.groups()} == {
+        "PaymentTimeout", "TimeLimitExceeded", "WorkerLostError", "MaxRetriesExceededError", "Reject", "ExceptionGroup"}
+
+
+def test_a_final_failure_has_the_cause_of_an_ordinary_one(celery_worker, tasks):
+    worker = celery_worker(TASKS + 'task("ordinary").delay(), task("once", max_retries=0).delay()')
+    worker.wait_for(lambda: tasks.counts()["dead"] == 2)
+    assert [group["count"] for group in tasks.groups()] == [2]
+
+
+@pytest.mark.parametrize("protocol", [1, 2])
+def test_each_unregistered_task_has_its_own_cause(celery_worker, tasks, protocol):
+    worker = celery_worker(f'app.conf.task_protocol = {protocol}\napp.send_task("shop.mail"), app.send_task("shop.resize")')
+    worker.wait_for(lambda: tasks.counts()["dead"] == 2)
+    assert sorted(group["title"] for group in tasks.groups()) == [
+        f"NotRegistered: task shop.{name} is not registered" for name in ("mail", "resize")]
