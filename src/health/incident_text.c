@@ -204,6 +204,13 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         add_command("resume", v->queue, "", out);
 }
 
+/* A subscription for each instance of an application outlives that instance while its topic has traffic. */
+static void add_deletion_step(const struct incident_view *v, struct buf *out) {
+    buf_add_str(
+        out, "; AutoDeleteOnIdle deletes only an empty queue, so if they are gone for good, run ");
+    add_command("queues", v->queue, " --delete --discard", out);
+}
+
 static void add_dying_step(const struct incident_view *v, const char *key, struct buf *out) {
     add_fix(v, key, out);
     if (v->incident->letters > 0)
@@ -239,6 +246,8 @@ void incident_describe_next_step(const struct incident_view *v, struct buf *out)
     switch (v->incident->kind) {
     case INCIDENT_LATE:
         add_late_step(v, key, out);
+        if (v->has_auto_delete_on_idle && v->late_reason == LATE_NO_WORKER)
+            add_deletion_step(v, out);
         return;
     case INCIDENT_DYING:
         add_dying_step(v, key, out);

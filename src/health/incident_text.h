@@ -20,6 +20,7 @@ struct incident_view {
     uint64_t message_id;
     struct scope_text worker;
     struct schedule_fault schedule;
+    bool has_auto_delete_on_idle; /* the setting of Service Bus */
 };
 
 const char *incident_kind_name(enum incident_kind kind);

@@ -133,5 +133,7 @@ struct incident_view engine_incident(struct engine *e, int64_t now, struct span 
     else
         add_schedule(e, q, now, &v);
     v.title = engine_cause_title(e, v.cause);
+    v.has_auto_delete_on_idle = q->effective.expires_only_if_empty &&
+                                q->effective.origins[COMPILED_IDLE_EXPIRY] == POLICY_FROM_QUEUE;
     return v;
 }
