@@ -12,7 +12,7 @@ install_man(files(
 commands = [
   'alerts',
   'apply', 'attempts', 'audit', 'backup', 'balance', 'bench', 'cancel', 'claim', 'classify', 'clock', 'cluster', 'completion', 'config', 'dead', 'diff',
-  'discard', 'doctor', 'dump', 'edit', 'enqueue', 'export', 'extend', 'fail', 'find', 'group', 'groups', 'guard', 'help', 'hurry', 'import',
+  'discard', 'dismiss', 'doctor', 'dump', 'edit', 'enqueue', 'export', 'extend', 'fail', 'find', 'group', 'groups', 'guard', 'help', 'hurry', 'import',
   'import-rabbitmq', 'import-servicebus', 'import-sqs', 'jobs', 'ls', 'outcome', 'park', 'pause', 'plan', 'policies', 'policy', 'purge',
   'push', 'queues', 'regroup', 'release', 'repair', 'replay', 'resume', 'seek', 'snooze',
   'schedules', 'show', 'source', 'stats', 'succeed', 'token', 'top', 'try', 'undiscard', 'unpark', 'version', 'vhost', 'vhosts', 'workers',

@@ -5,6 +5,7 @@
 #include "alerts/post.h"
 #include "alerts/redelivery.h"
 #include "alerts/server.h"
+#include "alerts/unseen_failures.h"
 #include "alerts/watch.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -240,6 +241,7 @@ static bool needs_watch(const struct alerts *a, const struct queue_view *q, int6
     struct source_view source;
     return q->deaths > 0 || q->dead_letters > 0 || q->breaker_opened > 0 || q->paused_at != 0 ||
            q->redriven > 0 || engine_source(a->service->engine, q->name, &source) ||
+           unseen_failures_are_unannounced(a->service->engine, q->name) ||
            needs_early_watch(a, q, now);
 }
 
@@ -388,6 +390,7 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
         if (alert->reports_approvals)
             notifications_send(&n, notification_kind_of(alert->kind, true), i);
     }
+    unseen_failures_announce(&n, !a->routing.is_replaceable);
     review(&n, -1);
     if (w->state.snoozed_until != 0 && (w->state.snoozed_until <= now || w->alerts->count == 0))
         alert_state_snooze(&w->state, 0);

@@ -22,6 +22,7 @@ core_sources += files(
   'state.c',
   'triggers.c',
   'unhealthy.c',
+  'unseen_failures.c',
   'waiting.c',
   'watch.c',
 )

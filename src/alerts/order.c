@@ -26,7 +26,7 @@ struct alert_position alert_position_of(uint64_t id, struct span headers, struct
     /* PagerDuty's events are matched by their incident instead. */
     const int kind = alert_kind_parse(member_text(members, "kind"));
     if (kind >= 0 && alert_reports_recovery((enum alert_kind)kind) &&
-        json_get(members, "incident") == NULL) {
+        json_get(members, "incident") == NULL && json_get(members, "notice") == NULL) {
         for (size_t i = 0; i < sizeof names / sizeof *names; i++)
             position.subject = hash64(member_text(members, names[i]), position.subject) | 1;
         struct json *root = document.n <= ALERT_BODY_MAX ? json_parse_container(document) : NULL;

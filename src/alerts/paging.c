@@ -93,6 +93,7 @@ static const struct {
     {"D131", QUEUE_ALERT(objective)},
     {"D132", QUEUE_ALERT(objective)},
     {"D135", NO_PAGE},
+    {"D136", NO_PAGE}, /* the chat is told once */
     {"D150", NO_PAGE},
     {"D151", PROBLEM_BACKUP},
     {"D152", PROBLEM_TOKEN},

@@ -117,6 +117,8 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     }
     if (route->problem != 0)
         alert_id_put(&w, "problem", route->problem);
+    if (route->is_notice)
+        member_put_text(&w, "notice", span_str("true"));
     json_name(&w, "kind");
     json_put_str(&w, route->is_test ? TEST_KIND : alert_kind_name(alert->kind));
     json_name(&w, "queue");

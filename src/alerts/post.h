@@ -32,6 +32,8 @@ struct alert_route {
     bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
+    bool
+        is_notice; /* it has the header `notice`, and is no part of an incident, a wave or a digest */
     bool is_test; /* its header `kind` is "test" (delivery_test.h) */
     uint64_t
         problem; /* the `cause` of an incident of the server itself, or of ALERT_OBJECTIVE; otherwise 0 */

@@ -21,6 +21,7 @@ static bool must_replay(struct engine *e, const struct alerts_post *post, uint64
     struct json *headers = json_parse_stored(m.headers);
     const int kind = alert_kind_parse(member_text(headers, "kind"));
     const bool is_final = span_equal_str(member_text(headers, "action"), "resolve") ||
+                          json_get(headers, "notice") != NULL ||
                           alert_position_of(id, m.headers, m.payload).is_recovery;
     const bool is_wanted =
         kind >= 0 && (is_final || notification_kind_of((enum alert_kind)kind, false)->is_event) &&

@@ -271,6 +271,8 @@ void handle_schedule_pause(struct call *c);
 void handle_schedule_resume(struct call *c);
 void handle_schedule_run(struct call *c);
 void handle_alerts_snooze(struct call *c);
+void handle_unseen_dismiss(struct call *c);
+void handle_unseen_restore(struct call *c);
 void handle_alerts_test(struct call *c);
 void handle_classify(struct call *c);
 void handle_queues(struct call *c);

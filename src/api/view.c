@@ -505,6 +505,21 @@ static void put_health(struct json_writer *w, const struct queue_more *more) {
     buf_release(&reason);
 }
 
+static void put_unseen_failures(struct json_writer *w, struct unseen_failures u) {
+    if (u.is_dismissed)
+        view_flag(w, "unseen_failures_dismissed", true);
+    if (!unseen_failures_has_notice(u))
+        return;
+    const struct unseen_failures_texts *texts = unseen_failures_texts(u.reason);
+    json_name(w, "unseen_failures");
+    json_begin(w, '{');
+    view_str(w, "reason", texts->name);
+    view_time(w, "since", u.changed_at);
+    view_str(w, "summary", texts->summary);
+    view_str(w, "fix", texts->fix);
+    json_end(w, '}');
+}
+
 static void put_double_or_null(struct json_writer *w, const char *name, bool is_set, double value) {
     json_name(w, name);
     if (is_set)
@@ -588,6 +603,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     }
     if (more->health != NULL)
         put_health(w, more);
+    put_unseen_failures(w, more->unseen_failures);
     if (more->objectives != NULL)
         put_objectives(w, more->objectives, &q->effective->defaults->objectives);
     put_counts(w, q);

@@ -5,6 +5,7 @@
 #include "engine/health.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
+#include "engine/unseen_failures.h"
 #include "history/history.h"
 
 struct principal;
@@ -32,6 +33,7 @@ struct queue_more {
     struct span incidents;                   /* a JSON array, or empty */
     struct span health_error;                /* engine_health_error */
     const struct objective_view *objectives; /* may be NULL */
+    struct unseen_failures unseen_failures;
     uint64_t failing_causes;
     struct span inherited_alerts;       /* alerts_inherited_by */
     bool are_alerts_replaceable;        /* alerts_default_is_replaceable */

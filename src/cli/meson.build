@@ -42,6 +42,7 @@ core_sources += files(
   'commands/dead.c',
   'commands/diff.c',
   'commands/discard.c',
+  'commands/dismiss.c',
   'commands/doctor.c',
   'commands/dump.c',
   'commands/edit.c',

@@ -47,6 +47,11 @@ void doctor_put_argument(struct buf *out, struct span name) {
     buf_add_byte(out, '\'');
 }
 
+void doctor_put_dismissible_fix(struct buf *out, const char *fix, struct span queue) {
+    buf_printf(out, "%s. If this is intended: nixie dismiss ", fix);
+    doctor_put_argument(out, queue);
+}
+
 void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void *ctx) {
     struct check c;
     check_init(&c, q, found, ctx);

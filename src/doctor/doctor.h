@@ -137,6 +137,8 @@ struct doctor_queue {
 
 /* Appends a name as one argument of a shell command. */
 void doctor_put_argument(struct buf *out, struct span name);
+/* Appends the fix for a queue's unseen failures, and the command that dismisses their notice. */
+void doctor_put_dismissible_fix(struct buf *out, const char *fix, struct span queue);
 
 /* How long a message is retried: the sum of its waits, with jitter their mean. */
 int64_t doctor_horizon_ms(const struct policy *p);

@@ -15,4 +15,5 @@ core_sources += files(
   'schedule_fault.c',
   'surge.c',
   'text.c',
+  'unseen_failures.c',
 )

@@ -2,6 +2,7 @@
 import uuid
 
 import amqp
+import pika
 import pytest
 
 MESSAGES = 10
@@ -13,11 +14,11 @@ def py_amqp(broker):
         yield connection.channel()
 
 
-def filled_queue(channel, queue_type="classic"):
+def filled_queue(channel, queue_type="classic", headers=None):
     name = f"qos-{uuid.uuid4()}"
     channel.queue_declare(name, durable=True, arguments={"x-queue-type": queue_type})
     for _ in range(MESSAGES):
-        channel.basic_publish("", name, b"task")
+        channel.basic_publish("", name, b"task", pika.BasicProperties(headers=headers))
     return name
 
 
@@ -61,6 +62,16 @@ def test_it_reaches_each_consumer_of_its_channel_and_no_other(py_amqp, channel):
         consume(consumer, queue)
     py_amqp.basic_qos(0, 3, False)
     assert [MESSAGES - ready(py_amqp, queue) for queue in queues] == [3, 3, 1]
+
+
+def test_the_queues_of_a_celery_worker_share_it(py_amqp, channel):
+    queues = [filled_queue(channel, headers={"task": "shop.bill", "id": "1"}) for _ in range(2)]
+    py_amqp.basic_qos(0, 2, False)
+    for queue in queues:
+        consume(py_amqp, queue)
+    assert [MESSAGES - ready(py_amqp, queue) for queue in queues] == [2, 2]
+    py_amqp.basic_qos(0, 7, False)
+    assert sum(MESSAGES - ready(py_amqp, queue) for queue in queues) == 7
 
 
 def test_another_client_changes_only_its_later_consumers(channel):

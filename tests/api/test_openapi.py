@@ -228,6 +228,10 @@ def provoke_letters(client, queue):
         yield one("post", q + "/claim", {})
         yield one("post", f"{q}/{verb}", {"nope": 1})
         yield one("post", f"{q}/{verb}", {}, queue_name=nobody)
+    for verb in ("dismiss", "restore"):
+        yield one("post", f"{q}/unseen-failures/{verb}", {"reason": "r"})
+        yield one("post", f"{q}/unseen-failures/{verb}", {"nope": 1})
+        yield one("post", f"{q}/unseen-failures/{verb}", {}, queue_name=nobody)
     pushing = queue.name + "-push"
     client.queue(pushing).put(push={"url": f"http://localhost:{client.server.port}/"})  # refused before it connects
     for name in (queue.name, nobody, pushing):

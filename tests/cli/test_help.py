@@ -11,7 +11,7 @@ from lib.server import NIXIE, ROOT, run
 COMMANDS = ["queues", "enqueue", "claim", "succeed", "fail", "release", "extend", "replay", "find", "ls", "show", "dead", "groups", "group",
             "regroup", "attempts", "diff", "redrive", "jobs", "discard", "cancel", "hurry", "undiscard", "edit", "purge", "pause", "resume", "seek", "park", "unpark", "export", "import",
             "audit", "stats", "token", "top", "workers", "classify", "doctor", "config", "cluster", "plan", "balance", "apply", "dump", "import-rabbitmq", "import-sqs",
-            "import-servicebus", "try", "schedules", "snooze", "alerts", "outcome",
+            "import-servicebus", "try", "schedules", "snooze", "dismiss", "alerts", "outcome",
             "publish", "topics", "topic", "subscribe", "unsubscribe", "source", "guard",
             "policies", "policy", "vhosts", "vhost", "work", "push", "backup", "repair", "clock", "bench", "completion", "version", "help"]
 

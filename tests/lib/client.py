@@ -185,7 +185,7 @@ def check_queue(q):
             "attention", "dead_letters_by_reason", "dead_letters_in_flight",
             "throttled", "default_alerts", "server_receivers", "warnings", "protected", "slowdown",
             "role", "role_reason", "retrying", "scheduled", "suspended", "failing_causes", "health", "objectives", "declared",
-            "server_defaults", "dropped_total"} | {"policy"}, q
+            "unseen_failures", "unseen_failures_dismissed", "server_defaults", "dropped_total"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
     assert set(n) - {"not_returned"} == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q

@@ -10,6 +10,7 @@
 #include "api/queues/attention.h"
 #include "engine/alert_state.h"
 #include "engine/topics.h"
+#include "engine/unseen_failures.h"
 #include "http/query.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
@@ -57,6 +58,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .health = &health,
         .incidents = buf_span(&incidents),
         .health_error = engine_health_error(s->engine, &health),
+        .unseen_failures = engine_unseen_failures(s->engine, q->name),
         .snoozed_until = alerts_snoozed_until(s->alerts, q->name, now),
         .unattended_since = engine_queue_unattended(s->engine, now, q),
         .role = engine_queue_role(s->engine, q->name),
@@ -207,7 +209,11 @@ void handle_queue_effective(struct call *c) {
     json_end(&w, '}');
 }
 
-static void pause_queue(struct call *c, bool paused) {
+typedef enum err queue_switch(struct engine *e, int64_t now, struct span queue, bool is_on,
+                              const struct act *act);
+
+/* The body may give a reason for the audit log. */
+static void switch_queue(struct call *c, queue_switch *set, bool is_on) {
     static const char *const names[] = {"reason", NULL};
     const struct json *json;
     if (!call_body(c, false, &json))
@@ -219,7 +225,7 @@ static void pause_queue(struct call *c, bool paused) {
     if (json != NULL && !json_is(json, JSON_OBJECT))
         field_error_add(errors, "", "body", "wrong_type", "must be an object");
     if (call_actor(c, &act.actor) && call_is_valid(c)) {
-        enum err e = engine_queue_pause(call_engine(c), c->now, c->queue, paused, &act);
+        enum err e = set(call_engine(c), c->now, c->queue, is_on, &act);
         if (e == OK)
             reply_queue(c, 200);
         else
@@ -228,11 +234,19 @@ static void pause_queue(struct call *c, bool paused) {
 }
 
 void handle_queue_pause(struct call *c) {
-    pause_queue(c, true);
+    switch_queue(c, engine_queue_pause, true);
 }
 
 void handle_queue_resume(struct call *c) {
-    pause_queue(c, false);
+    switch_queue(c, engine_queue_pause, false);
+}
+
+void handle_unseen_dismiss(struct call *c) {
+    switch_queue(c, engine_set_unseen_dismissed, true);
+}
+
+void handle_unseen_restore(struct call *c) {
+    switch_queue(c, engine_set_unseen_dismissed, false);
 }
 
 void handle_alerts_snooze(struct call *c) {

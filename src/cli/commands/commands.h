@@ -72,6 +72,7 @@
     X(workers)                                                                                     \
     X(alerts)                                                                                      \
     X(snooze)                                                                                      \
+    X(dismiss)                                                                                     \
     X(doctor)                                                                                      \
     X(balance)                                                                                     \
     X(audit)                                                                                       \

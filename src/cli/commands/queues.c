@@ -64,7 +64,8 @@ static const struct column columns[] = {
 
 struct listing {
     struct out out;
-    struct buf notes; /* lines about the first queues that are unhealthy or hold work back */
+    struct buf notes;   /* lines about the first queues that are unhealthy or hold work back */
+    struct buf notices; /* the same for unseen failures, which must not displace those */
     int64_t retrying;
 };
 
@@ -75,6 +76,18 @@ static void add_note(struct buf *lines, const struct json *queue, struct span su
     buf_add_str(lines, ": ");
     text_escape(summary, TEXT_ONE_LINE, lines);
     buf_add_byte(lines, '\n');
+}
+
+static void add_unseen_failures(struct buf *lines, const struct json *queue) {
+    const struct json *notice = json_get(queue, "unseen_failures");
+    if (notice == NULL)
+        return;
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_span(&text, reply_text(notice, "summary"));
+    buf_add_str(&text, ". Fix: ");
+    buf_add_span(&text, reply_text(notice, "fix"));
+    add_note(lines, queue, buf_span(&text));
+    buf_release(&text);
 }
 
 static void print_notes(const struct cli *cli, struct span lines) {
@@ -93,24 +106,28 @@ static bool list_queue(void *ctx, const struct json *queue) {
     if (bad_health_name(reply_text(health, "state")) != NULL)
         add_note(&l->notes, queue, reply_text(health, "reason"));
     add_note(&l->notes, queue, reply_text(json_get(queue, "slowdown"), "summary"));
+    add_unseen_failures(&l->notices, queue);
     l->retrying += reply_number(queue, "retrying", 0);
     return true;
 }
 
 static int list(struct remote *r) {
-    struct listing l = {.notes.max = SIZE_MAX};
+    struct listing l = {.notes.max = SIZE_MAX, .notices.max = SIZE_MAX};
     out_begin(&l.out, r->cli, true, OUT_COLUMNS(columns));
     bool is_table = r->cli->format == FORMAT_TABLE; /* programs may want the policies */
     int code = (is_table ? queue_walk_brief : queue_walk)(r, list_queue, &l);
     if (code < 0 && l.out.items == 0)
         cli_note(r->cli, "there are no queues yet");
     code = out_finish(&l.out, code < 0 ? CLI_DONE : code);
-    if (is_table)
+    if (is_table) {
         print_notes(r->cli, buf_span(&l.notes));
+        print_notes(r->cli, buf_span(&l.notices));
+    }
     if (is_table && l.retrying > 0 && isatty(STDOUT_FILENO))
         cli_note(r->cli, "retrying messages: %lld. `nixie groups --retrying` shows their causes",
                  (long long)l.retrying);
     buf_release(&l.notes);
+    buf_release(&l.notices);
     return code;
 }
 

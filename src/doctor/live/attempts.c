@@ -6,6 +6,7 @@
 #include "engine/letters.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "engine/unseen_failures.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -137,9 +138,27 @@ static void find_long_attempt(struct engine *e, int64_t now, struct span queue, 
                                  .fix = span_str(fix)});
 }
 
+static void find_unseen_failures(const struct engine *e, struct span queue, doctor_found *found,
+                                 void *ctx) {
+    const struct unseen_failures u = engine_unseen_failures(e, queue);
+    if (!unseen_failures_has_notice(u))
+        return;
+    const struct unseen_failures_texts *texts = unseen_failures_texts(u.reason);
+    struct buf fix = {.max = SIZE_MAX};
+    doctor_put_dismissible_fix(&fix, texts->fix, queue);
+    found(ctx, &(struct finding){.code = "D136",
+                                 .severity = SEVERITY_WARN,
+                                 .is_advisory = true,
+                                 .queue = queue,
+                                 .fact = span_str(texts->summary),
+                                 .fix = buf_span(&fix)});
+    buf_release(&fix);
+}
+
 void attempt_findings(struct engine *e, int64_t now, struct span queue, doctor_found *found,
                       void *ctx) {
     find_long_attempt(e, now, queue, found, ctx);
     find_failing_causes(e, now, queue, found, ctx);
     find_bad_health(e, now, queue, found, ctx);
+    find_unseen_failures(e, queue, found, ctx);
 }

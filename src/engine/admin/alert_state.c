@@ -70,13 +70,10 @@ enum err engine_set_server_incidents(struct engine *e, struct span queue, struct
 }
 
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
-    static const char *const of_others[] = {RETENTION_START_MEMBER,
-                                            RETENTION_CUT_MEMBER,
-                                            OBJECTIVE_STATE_MEMBER,
-                                            SERVER_INCIDENTS_MEMBER,
-                                            SCHEDULE_PAUSES_MEMBER,
-                                            DECLARED_MEMBERS_MEMBER,
-                                            NULL};
+    static const char *const of_others[] = {RETENTION_START_MEMBER, RETENTION_CUT_MEMBER,
+                                            OBJECTIVE_STATE_MEMBER, SERVER_INCIDENTS_MEMBER,
+                                            SCHEDULE_PAUSES_MEMBER, DECLARED_MEMBERS_MEMBER,
+                                            UNSEEN_FAILURES_MEMBER, NULL};
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;

@@ -3,6 +3,7 @@
 #include "engine/admin/health.h"
 #include "engine/admin/incidents.h"
 #include "engine/admin/lateness.h"
+#include "engine/admin/unseen_failures.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/held_back.h"
 #include "engine/delivery/reports/acked_failures.h"
@@ -94,6 +95,7 @@ static bool review_changed(struct engine *e, int64_t now, struct time_budget *bu
         if (!is_reviewed(q))
             continue;
         review_objectives(e, q, now, budget);
+        review_unseen_failures(e, q, now, budget);
         q->on_health_list = false; /* only now, because its own record notes it again */
     }
     return true;
@@ -127,6 +129,7 @@ bool engine_review_health(struct engine *e, int64_t now) {
         if (!is_reviewed(q))
             continue;
         review_objectives(e, q, now, &budget);
+        review_unseen_failures(e, q, now, &budget);
         review_backlog(e, q, now);
         q->refusal = health_refusal_of(e, q, now);
     }

@@ -146,6 +146,7 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
             q->schedules_due_at = INT64_MIN;
     }
     schedule_pauses_update(q);
+    q->unseen_failures = unseen_state_read(q->alert_state);
     q->moved_trim_at =
         policy_expires_moved(q->extensions) && r->policy.keep_dead_ms ? INT64_MIN : 0;
     if (!has_new_rules)

@@ -71,6 +71,7 @@
 #include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
 #include "engine/state/uids.h"
+#include "engine/state/unseen_state.h"
 #include "log/log.h"
 #include "log/record.h"
 #include "model/policy/defaults.h"
@@ -393,6 +394,9 @@ struct queue {
     /* objective_state.c */
     struct objective_state objective_state;
 
+    /* unseen_state.c */
+    struct unseen_failures unseen_failures;
+
     /* schedule_table.c */
     struct schedule *schedules;
     int64_t schedules_due_at;   /* their next step, or INT64_MIN after a change; not durable */
@@ -474,6 +478,8 @@ struct queue {
     /* admin/health_review.c */
     struct backlog_trend trend, long_trend; /* as in struct health_facts */
     bool has_fallen_behind;
+    /* admin/unseen_failures.c */
+    struct feedback_tally feedback;
     /* admin/backlog.c */
     struct backlog_update backlog_update; /* of backlog_resume */
     int64_t backlog_resume_at;

@@ -120,6 +120,22 @@ int64_t celery_wrapped_eta(struct span payload) {
     return has_eta ? at : 0;
 }
 
+static bool names_task(struct span json) {
+    struct json *parsed = json_parse_container(json);
+    const bool is_task = member_text(parsed, "task").n > 0 && member_text(parsed, "id").n > 0;
+    json_free(parsed);
+    return is_task;
+}
+
+/* Protocol 1 has its fields in the body, and begins with the name. Other programs use such names too, but not `taskset`. */
+bool celery_is_task(struct span headers, struct span payload) {
+    static const char task[] = "\"task\"", taskset[] = "\"taskset\"";
+    if (headers.n > 0 && memmem(headers.p, headers.n, task, sizeof task - 1) != NULL)
+        return names_task(headers);
+    return payload.p != NULL && span_starts_with(payload, "{\"task\"") &&
+           memmem(payload.p, payload.n, taskset, sizeof taskset - 1) != NULL && names_task(payload);
+}
+
 /* Only the queue's name precedes the actor's. */
 struct dramatiq_options dramatiq_options_read(struct span payload) {
     enum { PREFIX_BYTES = 512 };

@@ -116,6 +116,7 @@ struct effective_policy {
     bool retries_rejected;      /* a rejection, requeue or republished retry is a failure */
     bool discards_evicted;      /* expired and dropped messages leave no dead letter */
     bool is_transient;          /* the queue is deleted when the server starts */
+    bool is_temporary;          /* it is deleted with its connection or its last consumer */
     bool holds_replies;         /* it is temporary and expires, so reading it is optional */
     bool ttl_starts_when_due;   /* a delay does not count against the TTL */
     bool is_error_queue;        /* engine/publish/error_queue.h */

@@ -126,7 +126,8 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
     const struct json *keep = json_get(arguments, "x-nixie-keep");
     p->discards_evicted = d && !s.has_dlx && !(json_is(keep, JSON_BOOL) && json_bool(keep));
     p->is_transient = d && (!d->durable || d->exclusive);
-    p->holds_replies = d && (d->exclusive || d->auto_delete) && s.expires_ms > 0;
+    p->is_temporary = d && (d->exclusive || d->auto_delete);
+    p->holds_replies = p->is_temporary && s.expires_ms > 0;
     p->is_error_queue = member_is_true(from->definition, "error-queue");
     p->dead_topic = (struct dead_topic){
         .is_set = s.has_dlx,

@@ -9,10 +9,14 @@
 
 /* -- qos ------------------------------------------------------------------------------------- */
 
-/* Celery raises its count for each countdown task that it holds, and kombu omits `global` for RabbitMQ 4 (src/protocols/README.md). */
+/* Celery raises its count for each countdown task that it holds, and kombu omits `global` for RabbitMQ 4
+ * (src/protocols/README.md#amqp-0-9-1). */
 static void update_running_consumers(struct channel *c) {
     for (struct amqp_consumer *k = c->consumers; k != NULL; k = k->next)
         k->base.credit.limit = c->prefetch;
+    /* Celery means all its queues together. The countdowns of one must not let it hoard the tasks of another. */
+    if (c->consumers != NULL && c->session->runs_celery)
+        c->credit.limit = c->prefetch;
 }
 
 static void qos(struct channel *c, const amqp_basic_qos_t *m) {

@@ -1,9 +1,11 @@
 /* basic.consume and basic.get, on top of service/consumers/consumer.h. */
 #include "engine/queues.h"
+#include "engine/unseen_failures.h"
 #include "protocols/amqp/front.h"
 #include "service/consumers/auto_acks.h"
 
 #include "base/mem.h"
+#include "model/dialect/workflow.h"
 #include "service/consumers/reply_limit.h"
 
 #include <assert.h>
@@ -14,6 +16,7 @@ enum {
     DELIVERY_MESSAGES_MAX = 128,
     DELIVERY_BYTES_MAX = 65536,
     URGENT_BODIES_MAX = 8, /* large bodies that a connection may be sending */
+    EXAMINED_MAX = 16,     /* a consumer's first deliveries show whether it runs Celery tasks */
     UNACKED_MAX = 1000000, /* of a channel, whatever its prefetch */
 };
 
@@ -40,9 +43,9 @@ static struct worker_who worker_identity(const struct session *s, struct span qu
 }
 
 /* Writes a claimed message with the channel's next tag. `h` supplies the method. *ret is the delivery without a consumer.
- * False if the message has become unreadable. */
+ * Unless `ret_is_task` is NULL, it tells whether that is a Celery task. False if the message has become unreadable. */
 static bool send_message(struct handout h, struct delivery_source *source, uint64_t id,
-                         struct delivery *ret) {
+                         struct delivery *ret, bool *ret_is_task) {
     struct session *s = h.channel->session;
     struct message_view m;
     enum err e =
@@ -50,6 +53,8 @@ static bool send_message(struct handout h, struct delivery_source *source, uint6
     assert(e == OK); /* it was just claimed */
     if (m.is_damaged)
         return false;
+    if (ret_is_task != NULL)
+        *ret_is_task = celery_is_task(m.headers, m.payload);
     h.message = &m;
     h.tag = ++h.channel->delivery_tag;
     handout_write(session_out(s, true), &h);
@@ -86,9 +91,18 @@ static void on_deliver(struct consumer *consumer, const uint64_t *ids, size_t n)
                               .is_quorum = k->is_quorum};
     for (size_t i = 0; i < n; i++) {
         struct delivery d;
-        if (!send_message(h, consumer->source, ids[i], &d)) {
+        const bool examines =
+            k->examined < EXAMINED_MAX && consumer->feedback == FEEDBACK_SETTLEMENTS;
+        bool is_task = false;
+        if (!send_message(h, consumer->source, ids[i], &d, examines ? &is_task : NULL)) {
             consumer_withdraw(consumer, ids[i]);
             continue;
+        }
+        if (is_task) {
+            k->channel->session->runs_celery = true;
+            consumer_set_feedback(consumer, FEEDBACK_NO_HOOK);
+        } else if (examines) {
+            k->examined++;
         }
         d.consumer = k;
         if (!consumer->is_presettled)
@@ -127,6 +141,7 @@ enum err amqp_consumer_new(struct channel *c, struct span queue,
     k->base.account = conn_account(s->conn);
     k->base.credit.limit = c->prefetch;
     k->base.shared_credit = &c->credit;
+    k->base.feedback = s->has_celery_hook ? FEEDBACK_HOOK : FEEDBACK_SETTLEMENTS;
     k->base.is_round_robin = k->base.reports_settlements = true;
     enum err e = consumer_attach(s->amqp->service->consumers, &k->base, queue, &who);
     if (e != OK) {
@@ -230,7 +245,8 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
                               .ready = ready > UINT32_MAX ? UINT32_MAX : (uint32_t)ready};
     struct delivery_source *source = delivery_source_ref(s->consumers, queue->scoped);
     struct delivery d;
-    if (!send_message(h, source, id, &d)) {
+    bool is_task = false;
+    if (!send_message(h, source, id, &d, &is_task)) {
         consumers_withdraw(s->consumers, queue->scoped, id);
         consumer_group_settled(&c->session->group);
         delivery_source_unref(source);
@@ -242,5 +258,8 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
         delivery_add(c, &d);
         delivery_source_unref(d.source);
     }
+    if (no_ack || (is_task && !c->session->has_celery_hook))
+        engine_note_unseen_fetch(s->engine, service_now(s), queue->scoped,
+                                 no_ack ? FEEDBACK_NO_ACK : FEEDBACK_NO_HOOK);
     return OK;
 }

@@ -91,6 +91,8 @@ struct session {
     char *process;             /* the random id of its process, or NULL; owned */
     bool has_no_ack_timeout, has_crash_limit;
     bool is_py_amqp; /* the library of kombu and Celery */
+    bool has_celery_hook;
+    bool runs_celery; /* it has the hook, or has received a task */
     /* what the client said it can do */
     bool can_cancel_notify, can_blocked, can_auth_close;
     bool has_published, was_told_blocked, was_reported_blocked;
@@ -474,6 +476,7 @@ struct amqp_consumer {
     struct amqp_consumer *next, **link; /* in the channel's list */
     struct span tag;
     bool wants_ids, is_quorum;
+    uint8_t examined; /* deliveries that were no Celery tasks */
 };
 
 struct amqp_consumer *amqp_consumer_find(const struct channel *c,

@@ -141,6 +141,9 @@ static void read_properties(struct session *s, const amqp_table_t *t) {
         s->process = text_of(span_cut_utf8(method_span(process->value.bytes), LIMIT_WORKER));
     s->has_no_ack_timeout = says_yes(t, "x-nixie-no-ack-timeout");
     s->has_crash_limit = says_yes(t, "x-nixie-crash-limit");
+    /* With `dead_letters=False`, the hook sends it as false, and still reports each failure. */
+    s->has_celery_hook = find(t, "x-nixie-crash-limit", AMQP_FIELD_KIND_BOOLEAN) != NULL;
+    s->runs_celery = s->has_celery_hook;
     const amqp_field_value_t *can = find(t, "capabilities", AMQP_FIELD_KIND_TABLE);
     if (can == NULL)
         return;

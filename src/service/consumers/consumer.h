@@ -7,6 +7,7 @@
 
 #include "base/deadlines.h"
 #include "engine/key_locks.h"
+#include "health/unseen_failures.h"
 #include "net/reply_budget.h"
 #include "service/consumers/credit.h"
 #include "service/consumers/unsettled.h"
@@ -84,6 +85,8 @@ struct consumer {
     bool is_round_robin;      /* it and the other streams of its queue take one message per turn */
     bool reports_settlements; /* credit returns with consumer_settled, not with the lease */
     bool keeps_unread; /* see unread.h; needs a `who`, and credit that returns with the lease */
+    /* `is_presettled` implies its own. Once it is attached, only consumer_set_feedback changes it. */
+    enum feedback feedback;
 
     /* Read-only for the front end. */
     struct delivery_source *source; /* its queue; NULL while it is detached */
@@ -113,6 +116,9 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
 void consumer_detach(struct consumer *c);
 /* Detaches it and calls `ended`. */
 void consumer_end(struct consumer *c, enum err why);
+
+/* For an attached consumer of the queue's messages, whose deliveries have shown more about it. */
+void consumer_set_feedback(struct consumer *c, enum feedback feedback);
 
 /* Its transport may have room again. Does nothing if it is detached. */
 void consumer_wake(struct consumer *c);

@@ -8,6 +8,7 @@
 #include "engine/clock_guard.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
+#include "engine/unseen_failures.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -394,6 +395,20 @@ static bool is_stream(const struct consumer *c) {
     return c->kind == CONSUMER_STREAM && is_watcher(c);
 }
 
+/* The engine assumes the usual feedback, so polls cost nothing here. */
+static void count_feedback(const struct consumer *c, int change) {
+    struct service *s = c->all->service;
+    if (c->feedback != FEEDBACK_SETTLEMENTS && is_watcher(c))
+        engine_count_feedback(s->engine, service_now(s), queue_of(c->source)->handle, c->feedback,
+                              change);
+}
+
+void consumer_set_feedback(struct consumer *c, enum feedback feedback) {
+    count_feedback(c, -1);
+    c->feedback = feedback;
+    count_feedback(c, 1);
+}
+
 static void on_lease_ended(void *consumer, int64_t now, uint64_t id) {
     struct consumer *c = consumer;
     if (c->unread != NULL)
@@ -446,6 +461,9 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
     TAILQ_INSERT_TAIL(&q->consumers, c, in_queue);
     q->watchers += is_watcher(c);
     q->round_robin_count += c->is_round_robin;
+    if (c->is_presettled)
+        c->feedback = FEEDBACK_NO_ACK;
+    count_feedback(c, 1);
     join_group(c);
     if (who != NULL)
         join_workers(c, who);
@@ -471,6 +489,7 @@ static struct consumer_queue *detach(struct consumer *c) {
     struct consumer_queue *q = queue_of(c->source);
     consumer_move(c, NULL);
     reply_wait_cancel(&c->memory);
+    count_feedback(c, -1);
     c->source = NULL;
     TAILQ_REMOVE(&q->consumers, c, in_queue);
     TAILQ_REMOVE(&c->group->members, c, in_group);

@@ -24,7 +24,7 @@ HANDLERS = {
     "report": "error_report",
     "operate": """adopt replay cancel hurry hurry_many queue_pause queue_resume key_park key_unpark alerts_snooze purge cancels edit discard
                   undiscard dead_import group_change regroup redrive redrive_change discards_post discards_change discards_undo seek recall
-                  queue_undiscard schedule_pause schedule_resume schedule_run""",
+                  queue_undiscard schedule_pause schedule_resume schedule_run unseen_dismiss unseen_restore""",
     "admin": """alerts_test push_test queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post
                 cluster_lead config backup backup_segment backup_record backup_pin backup_unpin token_create tokens token_revoke topic_delete
                 backup_retire

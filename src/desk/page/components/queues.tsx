@@ -25,6 +25,13 @@ export const isUnhealthy = ({ health }: ListedQueue) => health.state !== 'health
 export const QueueBadge = ({ queue: { deleted_at, health } }: { queue: ListedQueue }) =>
   deleted_at ? <Badge>Deleted</Badge> : <Badge tone={HEALTH_TONES[health.state]}>{humanize(health.state)}</Badge>;
 
+const StateBadges = ({ queue }: { queue: ListedQueue }) => (
+  <>
+    <QueueBadge queue={queue} />
+    {queue.unseen_failures && <small className="block">Failures unseen</small>}
+  </>
+);
+
 const CausesLink = ({ queue, total, isBad }: { queue: string; total?: number; isBad: boolean }) =>
   total ? (
     <a className={isBad ? 'bad' : undefined} href={causesHref(queue)}>
@@ -50,13 +57,13 @@ export const QueueTable = ({ queues }: { queues: ListedQueue[] }) => (
           <>
             <QueueLink name={q.queue} />
             <div className="narrow">
-              <QueueBadge queue={q} />
+              <StateBadges queue={q} />
               {q.objectives && <DeclaredObjectives {...q.objectives} />}
             </div>
           </>
         ),
       },
-      { title: 'State', className: 'wide', sort: 'harm', cell: (q) => <QueueBadge queue={q} /> },
+      { title: 'State', className: 'wide', sort: 'harm', cell: (q) => <StateBadges queue={q} /> },
       { title: 'Ready', className: 'number', sort: 'ready', cell: (q) => number(q.counts.ready) },
       { title: 'In progress', className: 'number wide', cell: (q) => number(q.counts.processing) },
       { title: 'Scheduled', className: 'number wide', cell: (q) => number(q.scheduled ?? 0) },

@@ -102,6 +102,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D117: ['Too many reported errors wait'],
   D118: ['Reported errors are ambiguous'],
   D135: ['Keys have no effect'],
+  D136: ['Nixie cannot see failures'],
   D150: ['No backup'],
   D151: ['Backup is behind'],
   D177: ['No backup follows the restored server'],

@@ -15,6 +15,7 @@ import { ObjectivesCard } from '../components/objectives';
 import { SchedulesCard } from '../components/schedules';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table, Tabs } from '../components/table';
+import { DismissDialog, UnseenFailuresNotice } from '../components/unseen_failures';
 import { AlertsDialog } from '../dialogs/alerts';
 import {
   CancelMessageDialog,
@@ -163,6 +164,7 @@ function actionsOf({ queue, parkedKeys, schedules, isCollecting }: Data, id?: st
     queue.alerts_snoozed_until
       ? { name: 'end-snooze', label: 'End the snooze', dialog: <EndSnoozeDialog queue={name} /> }
       : hasAlerts && { name: 'snooze', label: 'Snooze', dialog: <SnoozeDialog queue={name} /> },
+    queue.unseen_failures != null && { name: 'dismiss', label: 'Dismiss the notice', dialog: <DismissDialog queue={name} /> },
     { name: 'alerts', label: 'Alerts', role: 'admin', dialog: <AlertsDialog queue={queue} /> },
     { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
     { name: 'empty', label: 'Empty', danger: true, dialog: <EmptyQueueDialog queue={queue} /> },
@@ -268,7 +270,12 @@ function View(data: Data) {
       <PageHeader
         title={queue.queue}
         badge={<QueueBadge queue={queue} />}
-        notice={isUnhealthy(queue) && <Verdict {...queue.health} />}
+        notice={
+          <>
+            {isUnhealthy(queue) && <Verdict {...queue.health} />}
+            {queue.unseen_failures && <UnseenFailuresNotice {...queue.unseen_failures} />}
+          </>
+        }
         actions={<Actions actions={actionsOf(data, useQuery().id)} foldsDanger />}
         crumbs={
           <>

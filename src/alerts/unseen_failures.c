@@ -1,0 +1,78 @@
+#include "alerts/unseen_failures.h"
+
+#include "alerts/causes.h"
+#include "alerts/digest.h"
+#include "base/json_member.h"
+#include "base/logging.h"
+#include "doctor/doctor.h"
+#include "engine/unseen_failures.h"
+
+bool unseen_failures_are_unannounced(const struct engine *e, struct span queue) {
+    const struct unseen_failures u = engine_unseen_failures(e, queue);
+    return unseen_failures_has_notice(u) && !u.is_announced;
+}
+
+/* Any other JSON receiver may be a pager. */
+static bool is_chat(const struct watch *w, const struct alert *a, bool has_chat_setting) {
+    return a->kind == ALERT_UNHEALTHY &&
+           (alert_is_for_chat(a) ||
+            (a->format == ALERT_JSON && has_chat_setting && watch_inherits(w, a->kind)));
+}
+
+static void write_document(const struct notifier *n, struct buf *out) {
+    const struct span queue = watch_name(n->watch);
+    const struct unseen_failures_texts *texts =
+        unseen_failures_texts(engine_unseen_failures(n->all.engine, queue).reason);
+    struct buf text = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '{');
+    member_put_text(&w, "kind", span_str("unseen_failures"));
+    member_put_text(&w, "queue", queue);
+    alert_put_link(&w, n->watch->desk_url, "queue", queue);
+    alert_put_time(&w, "at", n->now);
+    member_put_text(&w, "reason", span_str(texts->name));
+    buf_add_span(&text, queue);
+    buf_printf(&text, ": %s", texts->summary);
+    member_put_text(&w, "summary", buf_span(&text));
+    buf_clear(&text);
+    doctor_put_dismissible_fix(&text, texts->fix, queue);
+    member_put_text(&w, "fix", buf_span(&text));
+    member_put_number(&w, "causes_total", 0);
+    json_name(&w, "causes");
+    json_put_raw(&w, span_str("[]"));
+    json_end(&w, '}');
+    buf_release(&text);
+}
+
+/* Returns false if no alert could be stored. */
+static bool post_to_chats(const struct notifier *n, bool has_chat_setting) {
+    const struct watch *w = n->watch;
+    const struct alert_route route = {.is_default = watch_inherits(w, ALERT_UNHEALTHY),
+                                      .is_notice = true};
+    struct buf body = {.max = ALERT_BODY_MAX};
+    bool is_stored = false;
+    write_document(n, &body);
+    for (const struct alert *a = w->alerts->items; a < w->alerts->items + w->alerts->count; a++) {
+        if (is_chat(w, a, has_chat_setting))
+            is_stored |= alerts_post_put(n->all.post, n->now, watch_name(w), a, &route,
+                                         buf_span(&body), NULL) == OK;
+    }
+    buf_release(&body);
+    return is_stored;
+}
+
+void unseen_failures_announce(struct notifier *n, bool has_chat_setting) {
+    const struct watch *w = n->watch;
+    struct engine *e = n->all.engine;
+    bool has_chat = false;
+    for (size_t i = 0; i < w->alerts->count; i++)
+        has_chat |= is_chat(w, &w->alerts->items[i], has_chat_setting);
+    if (!has_chat || notifier_is_snoozed(n) || !unseen_failures_are_unannounced(e, watch_name(w)))
+        return;
+    /* The mark comes first. If it could not be stored afterwards, each pass would repeat the message. */
+    if (engine_set_unseen_announced(e, watch_name(w), true) == OK &&
+        !post_to_chats(n, has_chat_setting) &&
+        engine_set_unseen_announced(e, watch_name(w), false) != OK)
+        log_warn("cannot tell the chat of unseen failures: %s", err_text(ERR_DISK_FULL));
+}
