@@ -164,6 +164,10 @@ static struct removal_count count_overflow(const struct change *c) {
         return t.count;
     uint64_t messages = q->ready - q->ready_resent;
     uint64_t bytes = q->ready_bytes - q->ready_resent_bytes, droppable = 0;
+    if (limit->omits_retries) {
+        messages -= q->ready_retries;
+        bytes -= q->ready_retry_bytes;
+    }
     if (limit->counts_delayed) {
         messages += q->delayed - q->delayed_resent;
         bytes += q->delayed_bytes - q->delayed_resent_bytes;

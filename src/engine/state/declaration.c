@@ -149,7 +149,8 @@ static bool drops_more(const struct ready_limit *before, const struct ready_limi
 
 static bool is_same_limit(const struct ready_limit *a, const struct ready_limit *b) {
     return a->messages == b->messages && a->bytes == b->bytes && a->overflow == b->overflow &&
-           a->drops_returned == b->drops_returned && a->counts_delayed == b->counts_delayed;
+           a->drops_returned == b->drops_returned && a->counts_delayed == b->counts_delayed &&
+           a->omits_retries == b->omits_retries;
 }
 
 void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern) {

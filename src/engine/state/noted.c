@@ -17,11 +17,15 @@ static void add(struct queue_numbers *l, uint64_t number) {
 /* -- lengths ------------------------------------------------------------------------------------- */
 
 uint64_t queue_length(const struct queue *q) {
-    return q->ready + (q->effective.ready.counts_delayed ? q->delayed : 0);
+    const struct ready_limit *limit = &q->effective.ready;
+    return q->ready - (limit->omits_retries ? q->ready_retries : 0) +
+           (limit->counts_delayed ? q->delayed : 0);
 }
 
 uint64_t queue_length_bytes(const struct queue *q) {
-    return q->ready_bytes + (q->effective.ready.counts_delayed ? q->delayed_bytes : 0);
+    const struct ready_limit *limit = &q->effective.ready;
+    return q->ready_bytes - (limit->omits_retries ? q->ready_retry_bytes : 0) +
+           (limit->counts_delayed ? q->delayed_bytes : 0);
 }
 
 bool queue_length_allows(const struct queue *q, uint64_t messages, uint64_t bytes) {

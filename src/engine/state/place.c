@@ -291,6 +291,9 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
         if (s->is_resent) {
             q->ready_resent++;
             q->ready_resent_bytes += s->payload_bytes;
+        } else if (slot_is_retry(s)) {
+            q->ready_retries++;
+            q->ready_retry_bytes += s->payload_bytes;
         }
         queue_wake(st, q);
         queue_note_length(st, q);
@@ -328,6 +331,9 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
         if (s->is_resent) {
             q->ready_resent--;
             q->ready_resent_bytes -= s->payload_bytes;
+        } else if (slot_is_retry(s)) {
+            q->ready_retries--;
+            q->ready_retry_bytes -= s->payload_bytes;
         }
     } else if (slot_is_delayed(st, s)) {
         count_delayed(q, s, -1);

@@ -17,6 +17,10 @@ enum lane slot_lane(const struct slot *s) {
                                     : LANE_NEW;
 }
 
+bool slot_is_retry(const struct slot *s) {
+    return s->returned && (s->again || s->stays || s->was_suspended) && !s->is_resent;
+}
+
 unsigned line_number(unsigned lane, unsigned priority) {
     return lane * LANE_LINES + (PRIORITY_MOST - priority);
 }

@@ -1,6 +1,7 @@
 /* The ordered sets of a queue: treaps through the slots' own links. Part of state.h. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct engine_state;
@@ -57,6 +58,8 @@ uint32_t set_list_after(const struct engine_state *st, const struct queue *q, en
 unsigned line_number(unsigned lane, unsigned priority);
 enum lane slot_lane(const struct slot *s);
 unsigned slot_line(const struct slot *s);
+/* For a ready message. True if it has failed, or has waited since a delivery, unless it was resent. */
+bool slot_is_retry(const struct slot *s);
 
 #define SKIPPED_SLOTS_MAX 1024 /* in one search */
 /* The first ready message of the lane that is not isolated, or 0. The queue remembers up to which key all are isolated, so a search

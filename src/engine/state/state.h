@@ -364,7 +364,8 @@ struct queue {
     uint64_t bytes[STATE_COUNT]; /* of payloads */
     uint64_t ready, ready_in[LANE_COUNT], ready_bytes;
     uint64_t ready_resent, ready_resent_bytes;
-    uint64_t delayed, delayed_bytes; /* see slot_is_delayed */
+    uint64_t ready_retries, ready_retry_bytes; /* see slot_is_retry */
+    uint64_t delayed, delayed_bytes;           /* see slot_is_delayed */
     uint64_t delayed_resent, delayed_resent_bytes;
     uint64_t scheduled;             /* in SET_WAITING, and neither a retry nor deferred */
     uint64_t suspended;             /* in SET_WAITING, with is_suspended */

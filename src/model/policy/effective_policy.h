@@ -36,6 +36,7 @@ struct ready_limit {
     enum ready_overflow overflow;
     bool drops_returned; /* READY_DROP_OLDEST also drops messages that a consumer returned */
     bool counts_delayed; /* messages that wait for another delivery count as ready */
+    bool omits_retries;  /* ready retries do not count */
 };
 
 enum priority_levels {
@@ -103,7 +104,8 @@ struct effective_policy {
     enum priority_levels priority_levels;
     uint8_t priority_max;
     bool ignores_priority_hints; /* see effective_priority */
-    bool failures_are_returns;   /* returns_max also limits failures and expired leases */
+    bool declares_unlimited_returns;
+    bool failures_are_returns; /* returns_max also limits failures and expired leases */
     bool
         retries_are_deliveries; /* max_retries also limits deliveries: Pub/Sub's max_delivery_attempts */
     bool

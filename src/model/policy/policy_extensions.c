@@ -68,6 +68,9 @@ void policy_protect_compile(const struct json *members, const struct policy_defa
     p->retries_rejected =
         flag_of(members, "retry_rejected",
                 defaults->has_retry_rejected && !is_dlq ? defaults->retries_rejected : p->protects);
+    /* A length limit drops no retry, so those of `protect` would displace healthy messages. */
+    p->ready.omits_retries = p->protects;
+    p->ready.counts_delayed &= !p->protects;
     const int64_t outage_s =
         defaults->outage_ms != 0 ? defaults->outage_ms / 1000 : OUTAGE_SECONDS_DEFAULT;
     p->outage_ms = member_integer(members, "outage_seconds", outage_s) * 1000;

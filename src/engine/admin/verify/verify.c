@@ -132,7 +132,7 @@ struct recount {
     uint64_t count[STATE_COUNT];
     uint64_t bytes[STATE_COUNT];
     uint64_t ready, ready_bytes, live_bytes, succeeded_bytes, messages, timers, crowded;
-    uint64_t finished_payload_bytes, ready_resent, delayed;
+    uint64_t finished_payload_bytes, ready_resent, ready_retries, delayed;
     uint32_t first_due_second; /* of the messages that are not waiting for it; 0 = none */
 };
 
@@ -160,6 +160,7 @@ static bool verify_set(const struct engine *e, const struct queue *q, enum set s
         r->ready += set == SET_READY;
         r->ready_bytes += set == SET_READY ? s->payload_bytes : 0;
         r->ready_resent += set == SET_READY && s->is_resent;
+        r->ready_retries += set == SET_READY && slot_is_retry(s);
         r->delayed += slot_is_delayed(&e->st, s);
         r->bytes[s->state] += s->payload_bytes;
         size_t bytes = slot_record_bytes(s) + x->history_bytes;
@@ -188,7 +189,8 @@ static bool verify_queue(const struct engine *e, const struct queue *q, struct r
                             (unsigned long long)q->count[state],
                             (unsigned long long)r.count[state]);
     if (r.ready != q->ready || r.ready_resent != q->ready_resent || r.delayed != q->delayed ||
-        r.ready_bytes != q->ready_bytes || memcmp(r.bytes, q->bytes, sizeof r.bytes) != 0)
+        r.ready_retries != q->ready_retries || r.ready_bytes != q->ready_bytes ||
+        memcmp(r.bytes, q->bytes, sizeof r.bytes) != 0)
         return complain(c, "queue %.*s: ready or bytes are counted wrong", (int)q->name_bytes,
                         q->name);
     const struct oldest_due oldest = queue_oldest_due(&e->st, q);
