@@ -17,7 +17,8 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
                                const struct policy *policy, struct backlog_update *u) MUST_CHECK;
 
 /* One bounded step of taking forwarded dead letters out of the backlog, so that they survive engine_queue_vacate and a
- * purge. They become dead in this queue, and keep their owner and cause. Zero *cursor before the first step.
+ * purge. They become dead in this queue, and keep their owner and cause. Rejected messages that `protect` is still
+ * retrying become dead letters too. Zero *cursor before the first step.
  * ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span queue,
                                      uint64_t *cursor, bool *ret_is_done) MUST_CHECK;

@@ -102,6 +102,7 @@ core_sources += files(
   'delivery/amend.c',
   'delivery/dead_letters/death.c',
   'delivery/dead_letters/deferred_moves.c',
+  'delivery/dead_letters/last_retries.c',
   'delivery/dead_letters/letter_leases.c',
   'delivery/dead_letters/policy_discard.c',
   'delivery/dead_letters/recall.c',

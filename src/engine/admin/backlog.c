@@ -2,6 +2,7 @@
 
 #include "engine/backlog.h"
 #include "engine/delivery/arrival.h"
+#include "engine/delivery/dead_letters/last_retries.h"
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
@@ -223,18 +224,22 @@ enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span 
         return ERR_NO_QUEUE;
     struct time_budget budget = engine_budget(e);
     budget.guaranteed = COST_STEP; /* an auto-delete takes a fixed number of steps */
+    bool has_no_retries;
+    enum err err = last_retries_end(e, q, now, &budget, &has_no_retries);
+    if (err != OK)
+        return err;
     uint64_t claimed = 0;
     for (uint32_t place = q->first_group; place; place = group_at(st, place)->next_of_queue) {
         const struct group *g = group_at(st, place);
         claimed += g->in_flight;
         for (uint32_t i; (i = letters_first(st, &g->moved)) && budget_take(&budget, COST_CHANGE);) {
-            enum err err = keep_letter(e, slot_at(st, letter_at(st, i)->slot), now);
+            err = keep_letter(e, slot_at(st, letter_at(st, i)->slot), now);
             if (err != OK)
                 return err;
         }
     }
-    enum err err = claimed > 0 ? keep_claimed_letters(e, q, now, cursor, &budget) : OK;
+    err = claimed > 0 ? keep_claimed_letters(e, q, now, cursor, &budget) : OK;
     if (err == OK)
-        *ret_is_done = claimed == 0 && q->moved_letters == 0;
+        *ret_is_done = has_no_retries && claimed == 0 && q->moved_letters == 0;
     return err;
 }

@@ -4,6 +4,7 @@
 #include "engine/delivery/claim.h"
 #include "engine/delivery/controller.h"
 #include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/dead_letters/last_retries.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/outcome.h"
@@ -199,6 +200,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     pushback_note_failure(e, s, now);
     struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
                               .rule = rule,
+                              .is_requeue = f->is_requeue,
                               .has_retry_route = f->has_retry_route,
                               .is_batched = f->had_neighbors,
                               .is_worker_lost = f->is_worker_lost,
@@ -294,6 +296,7 @@ void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct s
     const struct failure f = {.event = EVENT_FAILED,
                               .is_generic = error.error_class.n + error.error.n == 0,
                               .is_rejection = true,
+                              .is_requeue = item->action == SETTLE_RETURN,
                               .has_retry_route = has_retry_route,
                               .delay_ms = -1,
                               .delay_min_ms = requeue_wait_ms(e, s, item),
@@ -303,6 +306,7 @@ void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct s
                               .fingerprint = error.fingerprint,
                               .worker = error.worker,
                               .worker_version = error.worker_version};
+    last_retries_note_failure(queue_at(&e->st, s->queue), f.is_requeue);
     count_failure(e, s, now, &f);
 }
 

@@ -15,6 +15,7 @@ struct failure {
     bool had_neighbors;  /* another message of that worker may be the cause */
     bool permanent;
     bool is_rejection;
+    bool is_requeue;      /* a rejection that asks for another delivery */
     bool has_retry_route; /* see struct attempt */
     int64_t delay_ms;     /* -1 = the backoff */
     int64_t delay_min_ms;

@@ -23,6 +23,7 @@ struct attempt {
     bool matches_breaker;       /* the breaker's filter accepts the error class */
     struct judgement judgement; /* of the protection */
     bool follows_poison;        /* a message of the queue has lately lost two workers in a row */
+    bool is_requeue;            /* it was rejected with a request for another delivery */
     bool has_retry_route;       /* it was rejected, and the dead-letter route brings it back */
     /* Of the message: */
     uint8_t retry_count, max_retries;

@@ -4,6 +4,7 @@
 #include "engine/admin/policy_removals.h"
 #include "engine/admin/queues.h"
 #include "engine/admin/seek/archive_masks.h"
+#include "engine/delivery/dead_letters/last_retries.h"
 #include "engine/delivery/failure.h"
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/length.h"
@@ -577,7 +578,11 @@ void engine_pattern_policies(const struct engine *e,
 #define BEGIN_MESSAGES 1000
 
 static bool drop_transient(struct engine *e, const struct queue *q, int64_t now) {
-    return emit_deleted(e, q, now, NULL) == OK;
+    /* In one step, or a client could publish to the old queue before it is deleted. */
+    struct time_budget budget = {.guaranteed = UINT64_MAX};
+    bool is_done;
+    return last_retries_end(e, q, now, &budget, &is_done) == OK &&
+           emit_deleted(e, q, now, NULL) == OK;
 }
 
 /* Those that connections held are in processing without an end. False when there is more to do. */

@@ -1,0 +1,58 @@
+#include "engine/delivery/dead_letters/last_retries.h"
+
+#include "engine/delivery/dead_letters/death.h"
+#include "engine/delivery/guard.h"
+#include "engine/inspect/letter_facts.h"
+
+#include <sys/param.h>
+
+void last_retries_note_failure(struct queue *q, bool is_requeue) {
+    struct guard *g = guard_of(q);
+    g->has_retried_requeue |= is_requeue;
+    g->has_retried_rejection |= !is_requeue;
+}
+
+/* A stored retry does not say whether it was rejected or requeued. Some clients requeue all that they have prefetched when they close, and
+ * such messages are deleted on any server. */
+static bool may_have_rejected_retries(const struct queue *q) {
+    const struct guard *g = q->guard;
+    const bool has_only_requeues = g != NULL && g->has_retried_requeue && !g->has_retried_rejection;
+    return q->retrying > 0 && q->effective.protects && q->effective.retries_rejected &&
+           queue_is_declared(q) && !has_only_requeues;
+}
+
+static void end_retry(struct engine *e, uint32_t slot, int64_t now) {
+    const struct slot *s = slot_at(&e->st, slot);
+    now = MAX(now, (int64_t)s->updated_at); /* a test clock starts at 0 */
+    struct record_state r = change_of(e, s, now, EVENT_EXPIRED);
+    const struct record_event failure = read_last_failure(e, s);
+    const struct failure_facts facts = facts_of_failure(e, s, &failure, REASON_REJECTED);
+    emit_death(e, &r, slot, now, &facts, true);
+}
+
+enum err last_retries_end(struct engine *e, const struct queue *q, int64_t now,
+                          struct time_budget *budget, bool *ret_is_done) {
+    /* The death of a key's head makes the next message ready, so the ready ones come last. */
+    static const enum set sets[] = {SET_HELD, SET_WAITING, SET_PROCESSING, SET_READY};
+    for (size_t k = 0; k < sizeof sets / sizeof *sets; k++) {
+        unsigned line = sets[k] == SET_READY ? LANE_RETURNED * LANE_LINES : 0;
+        uint64_t after = 0;
+        for (uint32_t i;
+             may_have_rejected_retries(q) && (i = set_after(&e->st, q, sets[k], line, after));) {
+            const struct slot *s = slot_at(&e->st, i);
+            line = slot_line(s);
+            after = slot_arrival(&e->st, s);
+            if (slot_extra(&e->st, s)->retry_cause == RETRY_NONE || s->is_resent)
+                continue;
+            if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
+                return ERR_DISK_FULL;
+            if (!budget_take(budget, COST_CHANGE)) {
+                *ret_is_done = false;
+                return OK;
+            }
+            end_retry(e, i, now);
+        }
+    }
+    *ret_is_done = true;
+    return OK;
+}
