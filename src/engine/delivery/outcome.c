@@ -1,6 +1,7 @@
 #include "engine/delivery/outcome.h"
 
 #include "base/limits.h"
+#include "model/policy/inherited_attempts.h"
 
 #define RETRIES_UNLIMITED UINT32_MAX
 #define RETRY_COUNT_SATURATED (LIMIT_POLICY_RETRIES - 2)
@@ -12,6 +13,8 @@
 static uint32_t retry_limit(const struct effective_policy *p, const struct attempt *a) {
     const bool is_of_rule = a->rule && a->rule->max_retries;
     const uint32_t max = is_of_rule ? a->rule->max_retries : a->max_retries;
+    if (a->is_requeue && !is_of_rule && max == p->base.max_retries && requeues_are_unlimited(p))
+        return RETRIES_UNLIMITED;
     const uint64_t deliveries_max = effective_delivery_limit(p, false);
     const bool yields =
         (deliveries_max != UNLIMITED && deliveries_max > max) || (p->is_cloud_queue && !is_of_rule);

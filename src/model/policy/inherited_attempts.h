@@ -7,10 +7,15 @@
 /* The `defaults` of policy_inherit for a queue whose sources have been compiled. */
 static inline struct policy defaults_for_queue(const struct effective_policy *p) {
     struct policy defaults = p->defaults->policy;
-    const bool is_declared = !(p->implied & 1U << COMPILED_RETURNS);
+    const bool is_declared = !(p->implied & 1U << COMPILED_RETURNS) || p->requeue_delay.kinds != 0;
     if (defaults.declared & MEMBER_MAX_RETRIES && is_declared &&
         p->returns_max >= defaults.max_retries)
         defaults.max_retries = p->returns_max < LIMIT_POLICY_RETRIES ? (uint8_t)(p->returns_max + 1)
                                                                      : LIMIT_POLICY_RETRIES;
     return defaults;
+}
+
+/* True if the queue declares that it has no delivery limit, and only inherits max_retries. That then limits only its other failures. */
+static inline bool requeues_are_unlimited(const struct effective_policy *p) {
+    return p->declares_unlimited_returns && p->base.inherited & MEMBER_MAX_RETRIES;
 }

@@ -114,6 +114,7 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
     p->is_quorum = is_quorum;
     p->ttl_max_ms = s.message_ttl_ms;
     p->returns_max = s.delivery_limit < 0 ? -1 : s.delivery_limit;
+    p->declares_unlimited_returns = s.delivery_limit < 0 && s.delivery_limit != NO_LIMIT_GIVEN;
     p->idle_expiry_ms = s.expires_ms;
     p->ack_timeout_ms = s.consumer_timeout_ms > 0 ? s.consumer_timeout_ms : 0;
     if (s.max_priority >= 0) {
