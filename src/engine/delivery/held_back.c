@@ -5,8 +5,8 @@
 #include <sys/param.h>
 
 /* An archive only has copies. */
-static bool protects_from_drops(const struct effective_policy *p) {
-    return p->protects && p->discards_evicted && !p->archive.is_set;
+static bool tracks_holds(const struct effective_policy *p) {
+    return p->protects && (p->discards_evicted || p->dead_topic.is_set) && !p->archive.is_set;
 }
 
 /* In an ordered queue, each retry holds back the later messages of its key. */
@@ -25,7 +25,7 @@ static bool has_failed_here(const struct engine_state *st, const struct slot *s)
 
 bool protect_prevents_drop(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    if (!protects_from_drops(&q->effective) || slot_phase(&e->st, s) != PHASE_LIVE)
+    if (!tracks_holds(&q->effective) || slot_phase(&e->st, s) != PHASE_LIVE)
         return false;
     const int64_t due_at = slot_due_at(&e->st, s);
     const bool was_held_back = due_at != 0 && due_at < q->objective_state.hold.last_at;
@@ -34,6 +34,6 @@ bool protect_prevents_drop(const struct engine *e, const struct slot *s) {
 
 void held_back_review(struct queue *q, int64_t now) {
     struct hold *hold = &q->objective_state.hold;
-    hold->is_on = protects_from_drops(&q->effective) && is_held_back(q);
+    hold->is_on = tracks_holds(&q->effective) && is_held_back(q);
     hold->last_at = hold->is_on ? now : MIN(hold->last_at, now);
 }

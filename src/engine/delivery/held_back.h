@@ -4,7 +4,8 @@
 
 #include "engine/store/context.h"
 
-/* For a message that its time to live or a length limit ends. True if it becomes a dead letter although its queue drops such messages. */
+/* For a message that its time to live or a length limit ends. True if it has failed or was held back. It then becomes a dead letter
+ * although its queue drops such messages, and stays in a retry loop. */
 bool protect_prevents_drop(const struct engine *e, const struct slot *s);
 
 /* Records whether the queue holds work back. Call it in each review of the queue's health. */

@@ -1,6 +1,7 @@
 #include "engine/delivery/dead_letters/target.h"
 
 #include "engine/delivery/arrival.h"
+#include "engine/delivery/held_back.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/mask_scope.h"
@@ -115,9 +116,30 @@ static bool dead_letter_find(struct engine *e, const struct queue *q, int64_t no
     return true;
 }
 
+/* A retry loop through a delay queue is a forbidden cycle unless it has a rejection. True for a message that `protect` kept from its
+ * rejection until it expired or overflowed, if the route is such a loop. */
+static bool has_missed_rejection(struct engine *e, const struct slot *s, int64_t now,
+                                 struct death_info death, const struct target *t) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if ((death.reason != REASON_EXPIRED && death.reason != REASON_MAX_LENGTH) || q->guard == NULL ||
+        !q->guard->has_retried_rejection || !protect_prevents_drop(e, s))
+        return false;
+    struct envelope v;
+    enum err err = envelope_unpack(t->message.envelope, &v);
+    assert(err == OK);
+    death.reason = REASON_REJECTED;
+    dead_letter_route(e, q, now, &death, &t->message, &v, e->routed);
+    for (size_t i = 0; i < e->routed->n; i++) {
+        const struct effective_policy *to = &e->routed->queues[i]->effective;
+        if (to->ttl_max_ms > 0 && to->dead_topic.is_set)
+            return true;
+    }
+    return false;
+}
+
 static bool find_by_topic(struct engine *e, const struct queue *q, const struct slot *s,
                           int64_t now, const struct failure_facts *facts, struct target *t) {
-    const struct death_info death = {
+    struct death_info death = {
         .queue = span_of(q->name, q->name_bytes),
         .reason = facts->reason,
         .error_class = facts->error_class,
@@ -125,6 +147,8 @@ static bool find_by_topic(struct engine *e, const struct queue *q, const struct 
         .detail = facts->detail,
         .attempts = s ? death_attempts(facts->reason, (uint8_t)s->max_retries, s->deliveries) : 1,
         .published_at = t->message.created_at};
+    if (s && has_missed_rejection(e, s, now, death, t))
+        death.reason = REASON_REJECTED;
     if (!dead_letter_find(e, q, now, &death, t))
         return false;
     /* A transaction reserves its frame before the failure is known, on which filters may depend. */
