@@ -70,6 +70,16 @@ def test_the_hook_can_report_a_failure_as_final(channel, tasks):
     assert status_after_rejection(channel, tasks, json.dumps(task(None)), detail="KeyError: 'rate'\n" + NOTE) == "dead"
 
 
+@pytest.mark.parametrize("is_declared, method, status", [(True, "basic_nack", "dead"), (True, "basic_reject", "pending"),
+                                                         (False, "basic_nack", "pending")])
+def test_a_client_can_declare_its_nacks_final(broker, tasks, is_declared, method, status):
+    parameters = pika.ConnectionParameters("127.0.0.1", broker.amqp_port, client_properties={"x-nixie-final-nack": is_declared})
+    with pika.BlockingConnection(parameters) as connection:
+        channel = connection.channel()
+        getattr(channel, method)(receive(channel, tasks, "order"), requeue=False)
+    assert [message["status"] for message in tasks.all()] == [status]
+
+
 def test_a_requeued_task_is_retried(channel, tasks):
     assert status_after_rejection(channel, tasks, json.dumps(task(REFUND)), requeue=True) == "pending"
 

@@ -22,7 +22,7 @@ from kombu.compression import compress  # type: ignore[import]
 
 from ._arguments import UID_HEADER
 from ._celery_chords import prepare_rerun
-from ._celery_final import is_final, with_note
+from ._celery_final import is_final, reject_with_nack, with_note
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
 from ._celery_sqs import survive_sqs_outages
@@ -31,7 +31,7 @@ from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
 
-LATE_ACK_PROPERTIES = "x-nixie-no-ack-timeout", "x-nixie-crash-limit"
+LATE_ACK_PROPERTIES = "x-nixie-no-ack-timeout", "x-nixie-crash-limit", "x-nixie-final-nack"
 REPORT_ID = "nixie_report_id"  # in the properties of a request, which reach the pool process
 
 
@@ -91,13 +91,18 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             log.exception("cannot report an unregistered task")
         return original(body, message, error)
 
+    def mark_if_final(request: Any, error: Any) -> bool:
+        final = is_final(request.task, vars(request._context), error)
+        if final and dead_letters:
+            reject_with_nack(request.message)
+        return final
+
     def on_pool_failure(request: Any, error: Any) -> None:
         if request.acknowledged or isinstance(error, Exception) and not isinstance(error, WorkerLostError | TimeLimitExceeded):
             return
         try:
             trace = task_trace(request.task, error)
-            report(request.id, request.request_dict, error,
-                   detail=with_note(trace) if is_final(request.task, vars(request._context), error) else trace)
+            report(request.id, request.request_dict, error, detail=with_note(trace) if mark_if_final(request, error) else trace)
             if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on(request.task, "timeout"):
                 request.reject(requeue=False)  # recent versions would requeue it without a limit
         except Exception:
@@ -111,6 +116,8 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
                 on_pool_failure(request, unwrap(info.exception))
             elif is_expected(request.task, info.type):
                 request.acknowledge()
+            else:
+                mark_if_final(request, as_raised(info.exception))
             return original_on_failure(info, *args, **kwargs)
 
         def on_timeout(soft: bool, timeout: float) -> Any:
@@ -171,12 +178,14 @@ def set_client_properties(consumer: Any, properties: Mapping[str, Any]) -> None:
     consumer.ensure_connected = connect
 
 
+def as_raised(error: Any) -> Any:
+    return error.exc if type(error).__name__ == "ExceptionWithTraceback" else error  # billiard's wrapper, in some versions
+
+
 def unwrap(error: Any) -> Any:
-    if type(error).__name__ == "ExceptionWithTraceback":  # billiard's wrapper, in some versions
-        return error.exc
     if isinstance(error, Reject):
         return error.reason if isinstance(error.reason, BaseException) else error.__cause__ or error.__context__ or error
-    return error
+    return as_raised(error)
 
 
 def possible_queues(app: Any, request: Mapping[str, Any]) -> list[str]:

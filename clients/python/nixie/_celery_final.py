@@ -1,10 +1,12 @@
 """Tells Nixie which failures Celery or the task has made final, so that `protect` does not retry them.
 
 The reported trace ends with a note. That needs no new member in the report, so every release of the server accepts and stores it.
+A report can be late or lost, so over AMQP the settlement says the same.
 """
 from collections.abc import Mapping
 from typing import Any
 
+from amqp.spec import Basic  # type: ignore[import]
 from celery.exceptions import Reject, WorkerLostError  # type: ignore[import]
 
 from ._errors import cut_middle
@@ -32,6 +34,21 @@ def forbids_retry(task: Any, error: Any) -> bool:
     """`retry(max_retries=...)` leaves its argument in `override_max_retries`."""
     limits = task.max_retries, (getattr(task, "retry_kwargs", None) or {}).get("max_retries"), getattr(task, "override_max_retries", None)
     return 0 in limits or isinstance(error, tuple(getattr(task, "dont_autoretry_for", None) or ()))
+
+
+def reject_with_nack(message: Any) -> None:
+    """For the client property `x-nixie-final-nack`. py-amqp has no method for `basic.nack`, and other transports have no such thing."""
+    original = message.reject
+
+    def reject(requeue: bool = False) -> None:
+        if requeue or message.acknowledged:
+            original(requeue=requeue)
+        else:
+            message.channel.send_method(Basic.Nack, "Lbb", (message.delivery_tag, False, False))
+            message._state = "REJECTED"
+
+    if hasattr(message.channel, "send_method"):
+        message.reject = reject
 
 
 def with_note(trace: str) -> str:

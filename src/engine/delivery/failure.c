@@ -9,6 +9,7 @@
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/outcome.h"
 #include "engine/delivery/pushback.h"
+#include "engine/delivery/rejection.h"
 #include "engine/delivery/repeated_returns.h"
 #include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/retrying.h"
@@ -245,6 +246,7 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     struct failure f = *reported;
     struct record_event attached;
     f.is_generic |= f.event == EVENT_LEASE_EXPIRED;
+    f.permanent |= f.is_generic && is_reported_as_final(e, s);
     if (f.is_generic && error_find_specific(e, s, false, &attached)) {
         f.error_class = attached.error_class;
         f.error = attached.error;

@@ -118,7 +118,7 @@ void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struc
     } else if (item->action == SETTLE_RETURN) {
         return_message(e, s, now, item);
     } else {
-        if (is_failure)
+        if (is_failure || is_reported_as_final(e, s))
             (void)note_handled_failure(e, s, now);
         reject_message(e, s, now, item);
     }

@@ -242,8 +242,9 @@ void basic_method(struct channel *c, const struct method *m) {
     }
     case AMQP_BASIC_NACK_METHOD: {
         const amqp_basic_nack_t *nack = m->decoded;
-        settle(c, m->id, nack->delivery_tag, nack->multiple,
-               refusal_of(nack->requeue, REQUEUE_RETURNED));
+        struct settlement refusal = refusal_of(nack->requeue, REQUEUE_RETURNED);
+        refusal.is_final = !nack->requeue && c->session->has_final_nack;
+        settle(c, m->id, nack->delivery_tag, nack->multiple, refusal);
         break;
     }
     case AMQP_BASIC_REJECT_METHOD: {

@@ -89,7 +89,7 @@ struct session {
     bool is_told;              /* the log, why it failed */
     char *version;             /* of the worker, or NULL; owned */
     char *process;             /* the random id of its process, or NULL; owned */
-    bool has_no_ack_timeout, has_crash_limit;
+    bool has_no_ack_timeout, has_crash_limit, has_final_nack;
     bool is_py_amqp; /* the library of kombu and Celery */
     bool has_celery_hook;
     bool runs_celery; /* it has the hook, or has received a task */

@@ -144,6 +144,7 @@ static void read_properties(struct session *s, const amqp_table_t *t) {
     /* With `dead_letters=False`, the hook sends it as false, and still reports each failure. */
     s->has_celery_hook = find(t, "x-nixie-crash-limit", AMQP_FIELD_KIND_BOOLEAN) != NULL;
     s->runs_celery = s->has_celery_hook;
+    s->has_final_nack = says_yes(t, "x-nixie-final-nack");
     const amqp_field_value_t *can = find(t, "capabilities", AMQP_FIELD_KIND_TABLE);
     if (can == NULL)
         return;

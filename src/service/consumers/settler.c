@@ -89,6 +89,7 @@ void settler_add(struct settler *t, struct delivery_source *source, uint64_t id,
     item->action = outcome.action;
     item->tried = outcome.tried;
     item->requeue = outcome.requeue;
+    item->is_final = outcome.is_final;
     item->id = id;
     item->lease = lease;
     item->delay_ms = -1;

@@ -11,6 +11,7 @@ struct settlement {
     enum settle_action action;
     enum tried tried;
     enum requeue requeue;
+    bool is_final;
 };
 
 /* The settlement of the next delivery of a group, which is taken oldest first. */

@@ -1,7 +1,11 @@
 """Which failures of real Celery workers `protect` retries."""
+import json
+
 import pytest
 
 from lib import celery_workers as fixtures
+from lib import sqs
+from lib.python_library import AWS
 
 broker, celery_packages, celery_worker, tasks = fixtures.broker, fixtures.celery_packages, fixtures.celery_worker, fixtures.tasks
 
@@ -59,6 +63,37 @@ def test_only_ordinary_failures_are_retried(celery_worker, tasks):
     assert set(worker.notes()) == {"chained", "killed", "linked", "pickled", "timed_out"}
     assert {group["error_class"] for group in tasks.groups()} == {
         "PaymentTimeout", "TimeLimitExceeded", "WorkerLostError", "MaxRetriesExceededError", "Reject", "ExceptionGroup"}
+
+
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_a_failure_is_final_without_its_report(celery_worker, tasks, pool):
+    tasks.put(**PROTECT)
+    worker = celery_worker(TASKS + """
+nixie._reporter.Sender.send = lambda *_: None
+task("once", max_retries=0).delay(), task("rejected", reject).delay(), task("ordinary").delay()""", pool=pool)
+    worker.wait_for(lambda: tasks.counts()["dead"] == 2 and tasks.counts()["ready"] + tasks.counts()["processing"] == 0)
+    assert names(tasks, "pending") == ["ordinary"]
+
+
+@pytest.mark.parametrize("policy, dead", [({}, 2), ({"retry_rejected": True}, 0)])
+def test_over_sqs_a_final_failure_dies_at_its_visibility_timeout(celery_worker, broker, policy, dead):
+    client = sqs.connect(broker)
+    client.create_queue(QueueName="dlq")
+    redrive = {"deadLetterTargetArn": "arn:aws:sqs:us-east-1:000000000000:dlq", "maxReceiveCount": 5}
+    queue = broker.client.queue("celery")
+    queue.put(**PROTECT, **policy)
+    client.set_queue_attributes(QueueUrl="celery", Attributes={"RedrivePolicy": json.dumps(redrive), "VisibilityTimeout": "600"})
+    worker = celery_worker(TASKS + """
+app.conf.broker_transport_options = {"is_secure": False, "wait_time_seconds": 1}
+celery.signals.task_postrun.connect(lambda **_: note("end"), weak=False)
+send("linked"), task("once", max_retries=0).delay(), task("ordinary").delay()""",
+                           CELERY_BROKER_URL=f"sqs://key:secret@127.0.0.1:{broker.port}", **AWS)
+    worker.wait_for(lambda: worker.notes().count("end") == 4 and queue.counts()["processing"] == 3)
+    for message in queue.list(status="processing"):
+        queue.extend(message["id"], lease_seconds=1)
+    worker.wait_for(lambda: queue.counts()["processing"] == 0)
+    assert queue.counts()["pending"] == 3 - dead
+    assert [message["error_class"] for message in broker.client.queue("dlq").all()] == ["PaymentTimeout"] * dead
 
 
 def test_a_final_failure_has_the_cause_of_an_ordinary_one(celery_worker, tasks):
