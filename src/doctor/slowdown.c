@@ -20,13 +20,14 @@ void doctor_check_slowdown(const struct doctor_queue *q, doctor_found *found, vo
     slowdown_describe(s, &fact);
     /* Only `protect` changes the exit status, which scripts rely on. */
     const bool warns = slowdown_is_by_protect(s) && doctor_is_protected(q);
+    const char *fix = s->is_task ? "fix the cause within outage_seconds of the first failure"
+                                 : fixes[s->is_only_worker ? SLOWDOWN_OUTAGE : s->kind];
     const struct finding f = {.code = "D160",
                               .severity = warns ? SEVERITY_WARN : SEVERITY_INFO,
                               .is_advisory = !warns,
                               .queue = q->name,
                               .fact = buf_span(&fact),
-                              .fix =
-                                  span_str(fixes[s->is_only_worker ? SLOWDOWN_OUTAGE : s->kind])};
+                              .fix = span_str(fix)};
     found(ctx, &f);
     buf_release(&fact);
 }

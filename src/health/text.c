@@ -19,7 +19,7 @@ static void add_suspect(const struct health *h, struct buf *out) {
     static const char *const nouns[] = {[SUSPECT_HOST] = "host",
                                         [SUSPECT_WORKER] = "worker",
                                         [SUSPECT_VERSION] = "version",
-                                        [SUSPECT_KEY] = "key"};
+                                        [SUSPECT_KEY] = "key or task"};
     if (h->suspect.bytes > 0)
         buf_printf(out, "%s \"%.*s\"", nouns[h->suspect_kind], h->suspect.bytes, h->suspect.chars);
     else
@@ -42,6 +42,15 @@ static void add_schedules(const struct broken_schedules *broken, struct buf *out
     if (broken->count > 1)
         buf_printf(out, "%" PRIu64 " schedules are broken; most recently, ", broken->count);
     schedule_fault_describe(&broken->newest, out);
+}
+
+static void add_deaths_and_suspect(const struct health *h, struct buf *out) {
+    if (h->died > 0)
+        buf_printf(out, " (%" PRIu64 " dead in the last three minutes)", h->died);
+    if (h->has_suspect) {
+        buf_add_str(out, ", and ");
+        add_suspect(h, out);
+    }
 }
 
 static void add_rule(const struct health *h, enum health_rule rule, struct buf *out) {
@@ -108,12 +117,7 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
             buf_add_str(out, ", and blocks the queue");
         return;
     }
-    if (h->died > 0)
-        buf_printf(out, " (%" PRIu64 " dead in the last three minutes)", h->died);
-    if (h->has_suspect) {
-        buf_add_str(out, ", and ");
-        add_suspect(h, out);
-    }
+    add_deaths_and_suspect(h, out);
 }
 
 /* Every verdict quotes drops, a missed objective and a broken schedule. The main rule comes last, because its error may follow. */

@@ -132,7 +132,9 @@ function stepOf(problem: Problem): ReactNode {
   const causes = causesIn(problem);
   if (problem.stage === 'acknowledged') return 'Redrive its dead letters once the fix is deployed.';
   if (causes.some((group) => group.count > 0)) return 'Fix the cause, and then redrive or discard its dead letters.';
-  return causes.some(retryingOf) ? 'Fix the cause. The retrying messages then continue by themselves, unless they have expired.' : 'Fix the cause.';
+  return causes.some(retryingOf)
+    ? 'Fix the cause. The retrying messages then continue by themselves, unless they have expired.'
+    : 'Fix the cause.';
 }
 
 function headingOf(problem: Problem, among: Group[]): { title: ReactNode; link: string } {
