@@ -1,8 +1,9 @@
 """With `protect`, a queue that drops expired or surplus messages keeps those that have failed or were held back."""
+import pika
 import pytest
 
 from lib.crew import Crew
-from lib.guards import fill
+from lib.guards import World, fill
 
 TTL = 120
 SLOW_RETRY = {"kind": "fixed", "base_seconds": 10 * TTL, "jitter": "none"}
@@ -124,6 +125,27 @@ def test_a_dead_letter_exchange_gets_the_expired_message(world):
     queue.fail(queue.claim())
     world.wait(TTL)
     assert outcome(queue) == (0, 0) and target.counts()["pending"] == 1
+
+
+@pytest.mark.parametrize("leads_back, reason", [(True, "rejected"), (False, "expired")], ids=["retry loop", "parking lot"])
+def test_only_a_retry_loop_gets_an_expired_retry_as_rejected(start, leads_back, reason):
+    def expiring_to(target):
+        return {"x-message-ttl": TTL * 1000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+
+    world = World(start("--default.protect=true", amqp="127.0.0.1:0"))
+    world.client.get("/queues")
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", world.server.amqp_port)) as connection:
+        channel = connection.channel()
+        for name, arguments in {"work": expiring_to("next"), "next": expiring_to("work" if leads_back else "lot"), "lot": {}}.items():
+            channel.queue_declare(name, durable=True, arguments=arguments)
+        queue = world.queue("work")
+        world.client.patch(queue.path, {"retry_rejected": True, "backoff": SLOW_RETRY})
+        fill(queue, 1)
+        channel.basic_reject(channel.basic_get("work")[0].delivery_tag, requeue=False)
+        assert channel.queue_declare("next", passive=True).method.message_count == 0
+        world.wait(TTL)
+        queue.info()
+        assert [death["reason"] for death in channel.basic_get("next")[1].headers["x-death"]] == [reason]
 
 
 def test_a_letter_expires_in_its_dead_letter_queue_although_it_has_failed_there(world):

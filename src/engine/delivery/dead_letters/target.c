@@ -129,9 +129,13 @@ static bool has_missed_rejection(struct engine *e, const struct slot *s, int64_t
     assert(err == OK);
     death.reason = REASON_REJECTED;
     dead_letter_route(e, q, now, &death, &t->message, &v, e->routed);
+    buf_clear(&e->onward);
+    envelope_pack(&e->onward, &v);
     for (size_t i = 0; i < e->routed->n; i++) {
-        const struct effective_policy *to = &e->routed->queues[i]->effective;
-        if (to->ttl_max_ms > 0 && to->dead_topic.is_set)
+        struct record_message m = t->message;
+        m.envelope = buf_span(&e->onward);
+        set_ttl(&m, e->routed->queues[i], now, -1);
+        if (route_returns(e, e->routed->queues[i], &m, q))
             return true;
     }
     return false;
