@@ -117,7 +117,7 @@ ROWS = {
     "amqp reject policy ttl": amqp(REJECT, pattern_policy=EXPIRING, is_bounded=True),
     "amqp retry loop": amqp(REJECT, route="wait"),
     "amqp retry loop ttl": amqp(REJECT, EXPIRING, route="wait"),
-    "amqp retry loop drop-head": amqp(REJECT, {"max-length": 8}, route="wait"),
+    "amqp retry loop drop-head": amqp(REJECT, {"max-length": LENGTH}, route="wait"),
     "amqp republish": amqp(styles.Republishing),
     "amqp republish ttl": amqp(styles.Republishing, EXPIRING, is_bounded=True),
     "amqp drop-head": amqp(styles.GettingRejecting, {"max-length": LENGTH}, is_bounded=True),

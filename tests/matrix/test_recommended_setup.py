@@ -129,7 +129,9 @@ def harms(plain, recommended):
         fails_until = incident.fails_until.get(body.split("-")[0], 0)
         if row.is_ordered:
             return fails_until + incident.key_wait_max
-        return fails_until + HELD_MAX + row.jitter_max if fails_until > plain.sent_at[body] else TICK
+        if fails_until > plain.sent_at[body]:
+            return fails_until + HELD_MAX + row.jitter_max
+        return 6 * TICK if fails_until else TICK  # a message from after an outage may wait for its backlog
 
     def is_misrouted(body, place):
         awaits_worker = incident.worker_leaves_at < HELD_MAX and recommended.stored.get(body) == ("", "pending")
