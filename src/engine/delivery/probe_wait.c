@@ -13,7 +13,7 @@ int64_t engine_probe_wait_until(struct queue *q, int64_t now, const struct claim
 }
 
 uint64_t engine_probe_epoch(struct engine *e, struct queue *q, int64_t now) {
-    if (!queue_protects_now(q, now) ||
+    if (!queue_protects_now(q, now) || is_near_length_limit(q) ||
         has_new_of_several_priorities(&(struct search){.st = &e->st, .q = q}))
         return 0;
     return protection_epoch(protection_of(q)) + 1;

@@ -254,11 +254,18 @@ bool has_new_of_several_priorities(const struct search *s) {
            slot_line(at(s, last_of_line(s, LANE_LINES - 1))) != line_of_new(s);
 }
 
-/* No probe passes a new message of a higher priority, so in an outage those get their first attempt at full speed. */
+bool is_near_length_limit(const struct queue *q) {
+    return q->effective.ready.omits_retries &&
+           !queue_length_allows(q, queue_length(q), queue_length_bytes(q));
+}
+
+/* No probe passes a new message of a higher priority, so in an outage those get their first attempt at full speed. So do the messages
+ * that would reach a length limit, which counts no retries. */
 static bool may_take_new(const struct search *s) {
     if (!queue_has_new(s->q))
         return false;
-    return s->request->may_take_new || (s->request->is_outage && has_new_of_several_priorities(s));
+    return s->request->may_take_new || is_near_length_limit(s->q) ||
+           (s->request->is_outage && has_new_of_several_priorities(s));
 }
 
 static uint32_t failed_rounds(const struct gate *g) {

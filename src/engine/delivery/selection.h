@@ -21,6 +21,8 @@ struct search {
 uint32_t select_message(struct search *s);
 /* Reads only `st` and `q`. */
 bool has_new_of_several_priorities(const struct search *s);
+/* True if a queue with `protect` is over half of a length limit on its ready messages. */
+bool is_near_length_limit(const struct queue *q);
 /* Call before the message is delivered. */
 void selection_note_turn(struct queue *q, const struct slot *s);
 

@@ -85,10 +85,36 @@ def test_a_restart_in_an_outage_drops_nothing(world, kill):
     assert outcome(queue) == (200, 7)
 
 
-def test_a_length_limit_drops_nothing_that_a_slowed_worker_leaves_waiting(world):
-    queue = world.queue(protect=True, **amqp(x_max_length=200))
+@pytest.mark.parametrize("overflow", ["drop-head", "reject-publish"])
+def test_a_slowed_worker_keeps_a_queue_below_its_length_limit(start, overflow):
+    world = World(start("--default.protect=true", "--durability", "none", amqp="127.0.0.1:0"))
+    queue = world.queue(**amqp(x_max_length=10, x_overflow=overflow))
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", world.server.amqp_port)) as connection:
+        channel, tags, done = connection.channel(), [], set()
+        channel.basic_qos(prefetch_count=10)
+        channel.basic_consume(queue.name, lambda _channel, method, _properties, body: tags.append((method.delivery_tag, body)))
+        for second in range(400):
+            world.wait(1)
+            for n in range(3 if second < 100 else 0):
+                channel.basic_publish("", queue.name, f"{second}-{n}")
+            channel.queue_declare(queue.name, passive=True)
+            assert "slowdown" in queue.info() or not 30 < second < 100
+            channel.queue_declare(queue.name, passive=True)
+            connection.process_data_events(0)
+            while tags:
+                tag, body = tags.pop()
+                if second < 100:
+                    channel.basic_nack(tag, requeue=False)
+                else:
+                    channel.basic_ack(tag)
+                    done.add(body)
+    assert len(done) == 300 and outcome(queue) == (0, 0)
+
+
+def test_a_burst_at_the_length_limit_drops_nothing_in_an_outage(world):
+    queue = world.queue(protect=True, **amqp(x_max_length=400))
     slow_the_worker(world, queue)
-    fill(queue, 300)
+    fill(queue, 500)
     dead, dropped = outcome(queue)
     assert dead >= 200 and dropped == 0
 
