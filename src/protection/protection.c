@@ -323,6 +323,14 @@ static void note_failure(struct protection *p, const struct delivery_end *end, b
         p->probes.probes_out = 0;
 }
 
+/* A rare task that always fails is no outage. Holding each of its messages would make the queue late, and page, again and again. */
+static void forget_old_task_failures(struct protection *p, const struct effective_policy *policy,
+                                     const struct delivery_end *end) {
+    struct failure_scope *task = scope_find(&p->tasks, end->delivery->key);
+    if (task != NULL && end->now - task->streak.last_at > policy->outage_ms / 2)
+        task->streak = (struct streak){0};
+}
+
 /* P6 */
 static void note_possible_poll(struct protection *p, const struct delivery_end *end) {
     struct failure_scope *worker = scope_find(&p->workers, end->delivery->worker);
@@ -364,6 +372,8 @@ void protection_note_end(struct protection *p, const struct effective_policy *po
     } else if (end->is_for_protection) {
         const bool ends_poll = end->is_retry_copy && p->possible_polls > 0;
         p->possible_polls -= ends_poll;
+        if (is_new && key_is_task(d->key))
+            forget_old_task_failures(p, policy, end);
         if (is_active && d->is_known)
             note_failure(p, end, is_new || ends_poll);
         if (is_new || ends_poll)

@@ -108,13 +108,14 @@ def test_the_successes_of_prefetched_tasks_count(world):
     assert queue.counts()["dead"] == 5
 
 
-def test_failures_further_apart_than_outage_seconds_are_no_outage(world):
+@pytest.mark.parametrize("gap", [31, 61])
+def test_failures_further_apart_than_half_of_outage_seconds_are_no_outage(world, gap):
     queue, crew = after_healthy_traffic(world, outage_seconds=60)
     for count in range(1, 5):
         crew.work(1, failing(celery("mail")))
         crew.work(10, *[celery("resize")] * 4)
         assert queue.counts()["dead"] == count
-        crew.rest(61)
+        crew.rest(gap)
 
 
 def test_the_outage_of_the_only_task_is_that_of_the_queue(world):
