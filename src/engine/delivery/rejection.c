@@ -68,6 +68,13 @@ bool is_reported_as_final(struct engine *e, const struct slot *s) {
            error_find_specific(e, s, false, &error) && celery_trace_is_final(error.detail);
 }
 
+/* A worker that does not know the task calls none of its callbacks. */
+static bool is_reported_as_unregistered(struct engine *e, const struct slot *s) {
+    struct record_event error;
+    return error_find_specific(e, s, false, &error) && error.detail.n == 0 &&
+           span_equal_str(error.error_class, "NotRegistered");
+}
+
 /* Celery fails a chord and calls error callbacks before it rejects a task. A retry would repeat that, or succeed after an error callback
  * has undone the order, so `protect` makes none. */
 static bool is_final_for_celery(struct engine *e, const struct slot *s, const struct settle *item) {
@@ -77,7 +84,8 @@ static bool is_final_for_celery(struct engine *e, const struct slot *s, const st
         return true;
     struct record_message m;
     read_message_head(e, s, &e->message, &m);
-    return celery_failure_is_final(message_headers(e, &m), m.payload);
+    return celery_failure_is_final(message_headers(e, &m), m.payload) &&
+           !is_reported_as_unregistered(e, s);
 }
 
 /* True if `protect` leaves the retries to a dead-letter route that returns, as through a delay queue. */

@@ -108,3 +108,10 @@ def test_each_unregistered_task_has_its_own_cause(celery_worker, tasks, protocol
     worker.wait_for(lambda: tasks.counts()["dead"] == 2)
     assert sorted(group["title"] for group in tasks.groups()) == [
         f"NotRegistered: task shop.{name} is not registered" for name in ("mail", "resize")]
+
+
+def test_an_unregistered_task_is_retried_although_it_has_error_callbacks(celery_worker, tasks):
+    tasks.put(**PROTECT)
+    worker = celery_worker(TASKS + 'app.send_task("shop.mail", link_error=refund.si("mail")), send("linked")')
+    worker.wait_for(lambda: worker.notes() and tasks.counts()["ready"] + tasks.counts()["processing"] == 0)
+    assert (names(tasks, "pending"), names(tasks, "dead"), worker.notes()) == (["shop.mail"], ["linked"], ["linked"])
