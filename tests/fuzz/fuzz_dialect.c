@@ -69,6 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         (void)dramatiq_options_read(text_after(input, "\n"));
         (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
+        (void)celery_wrapped_expiry(input);
         (void)celery_failure_is_final(text_before(input, "\n"), text_after(input, "\n"));
         (void)task_name_in_headers(text_before(input, "\n"), &name);
         (void)task_name_in_payload(text_before(input, "\n"), text_after(input, "\n"), &name);

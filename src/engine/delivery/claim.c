@@ -9,6 +9,7 @@
 #include "engine/delivery/dead_letters/set_aside.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/health_notes.h"
+#include "engine/delivery/held_back.h"
 #include "engine/delivery/length.h"
 #include "engine/delivery/park.h"
 #include "engine/delivery/prefetch_delivery.h"
@@ -223,6 +224,8 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
                 return 0; /* it still blocks its key */
         } else if (deliveries_left(&e->st, s, false) == 0) {
             die_of_deliveries(e, s, now);
+        } else if (claim->may_wrap_tasks && protect_expires_wrapped_task(e, s, now)) {
+            expire_message(e, s, now);
         } else if (is_admitted(e, s, now, claim, cursor)) {
             return i;
         }

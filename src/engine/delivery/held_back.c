@@ -1,12 +1,20 @@
 #include "engine/delivery/held_back.h"
 
 #include "engine/delivery/controller.h"
+#include "engine/store/read.h"
+#include "model/dialect/workflow.h"
 
 #include <sys/param.h>
 
 /* An archive only has copies. */
+static bool protects_messages(const struct effective_policy *p) {
+    return p->protects && !p->archive.is_set;
+}
+
+/* Other queues drop nothing, and have neither a retry loop nor Celery's wrapper. */
 static bool tracks_holds(const struct effective_policy *p) {
-    return p->protects && (p->discards_evicted || p->dead_topic.is_set) && !p->archive.is_set;
+    return protects_messages(p) &&
+           (p->discards_evicted || p->dead_topic.is_set || p->is_cloud_queue);
 }
 
 /* In an ordered queue, each retry holds back the later messages of its key. */
@@ -25,11 +33,20 @@ static bool has_failed_here(const struct engine_state *st, const struct slot *s)
 
 bool protect_prevents_drop(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    if (!tracks_holds(&q->effective) || slot_phase(&e->st, s) != PHASE_LIVE)
+    if (!protects_messages(&q->effective) || slot_phase(&e->st, s) != PHASE_LIVE)
         return false;
     const int64_t due_at = slot_due_at(&e->st, s);
     const bool was_held_back = due_at != 0 && due_at < q->objective_state.hold.last_at;
     return was_held_back || is_held_back(q) || has_failed_here(&e->st, s);
+}
+
+bool protect_expires_wrapped_task(struct engine *e, const struct slot *s, int64_t now) {
+    if (!protect_prevents_drop(e, s))
+        return false;
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const int64_t expires_at = m.payload.p != NULL ? celery_wrapped_expiry(m.payload) : 0;
+    return expires_at != 0 && expires_at <= now;
 }
 
 void held_back_review(struct queue *q, int64_t now) {

@@ -108,8 +108,12 @@ int64_t celery_eta(struct span headers) {
 }
 
 /* Kombu's wrapper begins with `{"body"`, and is usually in Base64. */
+static bool may_be_wrapped_task(struct span payload) {
+    return span_starts_with(payload, "eyJib2R5I") || span_starts_with(payload, "{\"body\"");
+}
+
 int64_t celery_wrapped_eta(struct span payload) {
-    if (!span_starts_with(payload, "eyJib2R5I") && !span_starts_with(payload, "{\"body\""))
+    if (!may_be_wrapped_task(payload))
         return 0;
     struct task t;
     task_init(&t, (struct span){0}, payload);
@@ -118,6 +122,25 @@ int64_t celery_wrapped_eta(struct span payload) {
         member_text(t.headers, "task").n > 0 && xsd_time_parse(member_text(t.headers, "eta"), &at);
     task_release(&t);
     return has_eta ? at : 0;
+}
+
+/* Python writes an offset such as +02:00. Without one, the time is in the worker's zone. */
+static bool has_utc_offset(struct span time) {
+    return time.n > 6 && (time.p[time.n - 6] == '+' || time.p[time.n - 6] == '-') &&
+           time.p[time.n - 3] == ':';
+}
+
+int64_t celery_wrapped_expiry(struct span payload) {
+    if (!may_be_wrapped_task(payload))
+        return 0;
+    struct task t;
+    task_init(&t, (struct span){0}, payload);
+    const struct span expires = member_text(t.headers, "expires");
+    int64_t at;
+    const bool has_expiry = member_text(t.headers, "task").n > 0 && has_utc_offset(expires) &&
+                            xsd_time_parse(expires, &at);
+    task_release(&t);
+    return has_expiry ? at : 0;
 }
 
 static bool names_task(struct span json) {

@@ -18,6 +18,8 @@ uint32_t celery_retries(struct span headers);
 int64_t celery_eta(struct span headers);
 /* The same for a broker without headers, where they are in a wrapper around the payload. Fast for other payloads. */
 int64_t celery_wrapped_eta(struct span payload);
+/* The time after which a worker discards such a task without running it; 0 if there is none, or it has no zone. */
+int64_t celery_wrapped_expiry(struct span payload);
 /* True for a task of protocol 1 or 2 on a broker with headers. Fast for other messages. */
 bool celery_is_task(struct span headers, struct span payload);
 
