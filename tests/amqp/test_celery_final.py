@@ -11,7 +11,7 @@ from lib.client import Client
 
 HEADERS = {"task": "charge", "id": "1"}
 REFUND = [{"task": "refund", "args": [], "options": {}}]
-NOTE = "Celery has made this failure final.\n"
+NOTE = "The task has declared this failure final.\n"
 
 
 @pytest.fixture

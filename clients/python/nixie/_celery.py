@@ -22,11 +22,12 @@ from kombu.compression import compress  # type: ignore[import]
 
 from ._arguments import UID_HEADER
 from ._celery_chords import prepare_rerun
-from ._celery_final import is_final, reject_with_nack, with_note
+from ._celery_final import is_final, reject_with_nack
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
 from ._celery_sqs import survive_sqs_outages
 from ._errors import describe
+from ._final_note import with_note
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")

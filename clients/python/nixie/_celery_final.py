@@ -1,18 +1,12 @@
 """Tells Nixie which failures Celery or the task has made final, so that `protect` does not retry them.
 
-The reported trace ends with a note. That needs no new member in the report, so every release of the server accepts and stores it.
-A report can be late or lost, so over AMQP the settlement says the same.
+The reported trace says so (_final_note.py). A report can be late or lost, so over AMQP the settlement says the same.
 """
 from collections.abc import Mapping
 from typing import Any
 
 from amqp.spec import Basic  # type: ignore[import]
 from celery.exceptions import Reject, WorkerLostError  # type: ignore[import]
-
-from ._errors import cut_middle
-
-NOTE = "Celery has made this failure final.\n"  # the same text is in src/model/dialect/workflow.c
-TRACE_BYTES_MAX = 31 * 1024  # the server shortens a trace above 32 KiB, and might drop the note
 
 
 def is_final(task: Any, request: Mapping[str, Any], error: Any) -> bool:
@@ -49,7 +43,3 @@ def reject_with_nack(message: Any) -> None:
 
     if hasattr(message.channel, "send_method"):
         message.reject = reject
-
-
-def with_note(trace: str) -> str:
-    return cut_middle(trace, TRACE_BYTES_MAX).rstrip("\n") + "\n" + NOTE

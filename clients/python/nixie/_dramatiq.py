@@ -3,7 +3,15 @@ from typing import Any
 
 from dramatiq import Middleware  # type: ignore[import]
 
+from ._errors import describe
+from ._final_note import with_note
 from ._reporter import Reporter
+
+
+def is_final(broker: Any, message: Any, error: BaseException) -> bool:
+    """True if the actor or the message forbids a retry, or has a callback for the last one."""
+    options = {**broker.actors[message.actor_name].options, **message.options} if message.actor_name in broker.actors else {}
+    return options.get("max_retries") == 0 or bool(options.get("on_retry_exhausted")) or isinstance(error, options.get("throws") or ())
 
 
 class ReportErrors(Middleware):  # type: ignore[misc]
@@ -16,6 +24,8 @@ class ReportErrors(Middleware):  # type: ignore[misc]
             node.client_properties = self._reporter._amqp_properties(node.client_properties)
             self._reporter = self._reporter._renamed(node.client_properties["connection_name"])
 
-    def before_nack(self, _broker: Any, message: Any) -> None:
-        if message._exception is not None:
-            self._reporter.report(message.queue_name, message.message_id, message._exception)
+    def before_nack(self, broker: Any, message: Any) -> None:
+        error = message._exception
+        if error is not None:
+            overrides = {"detail": with_note(describe(error)["detail"])} if is_final(broker, message, error) else {}
+            self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}), **overrides)

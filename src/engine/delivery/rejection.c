@@ -65,7 +65,7 @@ bool is_reported_as_final(struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
     struct record_event error;
     return q->effective.protects && !(sets_retry_rejected(q) && q->effective.retries_rejected) &&
-           error_find_specific(e, s, false, &error) && celery_trace_is_final(error.detail);
+           error_find_specific(e, s, false, &error) && trace_is_marked_final(error.detail);
 }
 
 /* A worker that does not know the task calls none of its callbacks. */
@@ -77,7 +77,8 @@ static bool is_reported_as_unregistered(struct engine *e, const struct slot *s) 
 
 /* Celery fails a chord and calls error callbacks before it rejects a task. A retry would repeat that, or succeed after an error callback
  * has undone the order, so `protect` makes none. */
-static bool is_final_for_celery(struct engine *e, const struct slot *s, const struct settle *item) {
+static bool is_final_for_framework(struct engine *e, const struct slot *s,
+                                   const struct settle *item) {
     if (item->action != SETTLE_REJECT || sets_retry_rejected(queue_at(&e->st, s->queue)))
         return false;
     if (is_reported_as_final(e, s))
@@ -121,7 +122,7 @@ void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struc
         retries_rejected(e, s, item) && item->tried == WAS_TRIED &&
         !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
     /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
-    if (is_failure && !s->has_successor && !is_final_for_celery(e, s, item)) {
+    if (is_failure && !s->has_successor && !is_final_for_framework(e, s, item)) {
         fail_rejected(e, s, now, item, item->action == SETTLE_REJECT && has_retry_route(e, s, now));
     } else if (item->action == SETTLE_RETURN) {
         return_message(e, s, now, item);

@@ -259,7 +259,7 @@ bool celery_failure_is_final(struct span headers, struct span payload) {
     return is_final;
 }
 
-/* The same text is in clients/python/nixie/_celery_final.py. */
-bool celery_trace_is_final(struct span trace) {
-    return span_ends_with(trace, "\nCelery has made this failure final.\n");
+/* The same text is in clients/python/nixie/_final_note.py. */
+bool trace_is_marked_final(struct span trace) {
+    return span_ends_with(trace, "\nThe task has declared this failure final.\n");
 }

@@ -39,5 +39,5 @@ enum celery_kind {
 enum celery_kind celery_kind_of(struct span headers, struct span payload);
 /* True if Celery acts on the task's failure before it rejects the task: it fails a chord, or calls error callbacks. */
 bool celery_failure_is_final(struct span headers, struct span payload);
-/* True if the Celery hook has ended this reported trace with its note that the failure is final. */
-bool celery_trace_is_final(struct span trace);
+/* True if the hook of Celery or Dramatiq has ended this reported trace with its note that the failure is final. */
+bool trace_is_marked_final(struct span trace);

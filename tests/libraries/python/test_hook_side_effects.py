@@ -1,6 +1,7 @@
 """A hook loses no work, needs no message ID, and gives its worker one identity."""
 # ruff: noqa: F811
 import contextlib
+import json
 
 import pika
 import pytest
@@ -153,6 +154,23 @@ def test_dramatiq(program, broker):
     queue = broker.client.queue("default")
     hooks.expect(worker, queue, SHOP_CAUSE, succeeded=3)
     assert [version for _, version in identities(queue)] == ["7"]
+
+
+def test_protect_does_not_retry_what_a_dramatiq_actor_forbids(program, broker):
+    queue = broker.client.queue("default")
+    queue.put(protect=True, backoff={"kind": "fixed", "base_seconds": 3600})
+    main = """
+dramatiq.actor(lambda *_: None, actor_name="refund")
+for name, options in {"once": {"max_retries": 0}, "throws": {"throws": Exception}, "ordinary": {"max_retries": 1},
+                      "exhausted": {"max_retries": 1, "on_retry_exhausted": "refund"}}.items():
+    dramatiq.actor(charge, actor_name=name, min_backoff=1, **options).send("bad")
+dramatiq.Worker(broker).start()
+import signal
+signal.pause()
+"""
+    worker = program(PATIENT + samples("hooks.md#dramatiq")[0] + main, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url)
+    worker.until(lambda: len(queue.letters()) == 3 and queue.info().get("retrying") == 1, queue.info)
+    assert sorted(json.loads(letter["payload"])["actor_name"] for letter in queue.letters()) == ["exhausted", "once", "throws"]
 
 
 def test_a_redriven_dramatiq_message_gets_all_its_retries(program, broker):
