@@ -52,6 +52,7 @@ REQUESTS = [
     (200, "DELETE /queues/$queue/uids/2"),
     (200, "POST /queues/$queue/messages/$held/succeed", {"result": "done"}),
     *((200, f"POST /queues/$queue/{verb}", {}) for verb in ("regroup", "pause", "resume")),
+    *((200, f"POST /queues/$queue/unseen-failures/{verb}") for verb in ("dismiss", "restore")),
     *((200, f"POST /queues/$queue/{verb}", {"key": "k"}) for verb in ("park", "unpark")),
     (200, "POST /queues/$queue/seek", {"time": "now"}),
     *((200 if dry_run else 202, f"POST {path}", {**body, "dry_run": dry_run}) for dry_run in (True, False) for path, body in (
