@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from amqp.spec import Basic  # type: ignore[import]
+from celery.app.task import Task  # type: ignore[import]
 from celery.exceptions import Reject, WorkerLostError  # type: ignore[import]
 
 
@@ -15,13 +16,18 @@ def is_final(task: Any, request: Mapping[str, Any], error: Any) -> bool:
         return not error.requeue
     if isinstance(error, WorkerLostError) and task.reject_on_worker_lost:
         return False
-    return has_consequences(request) or forbids_retry(task, error)
+    return has_consequences(request) or has_own_handler(task) or forbids_retry(task, error)
 
 
 def has_consequences(request: Mapping[str, Any]) -> bool:
     """Celery calls the error callbacks, and fails the chord, after each failed run."""
     steps = request.get("chain") or ()
     return bool(request.get("errbacks") or request.get("chord") or any(step.get("options", {}).get("chord") for step in steps))
+
+
+def has_own_handler(task: Any) -> bool:
+    """Celery calls the task's `on_failure` after its last retry."""
+    return getattr(task.on_failure, "__func__", task.on_failure) is not Task.on_failure
 
 
 def forbids_retry(task: Any, error: Any) -> bool:

@@ -38,6 +38,7 @@ send("killed", lambda: os.kill(os.getpid(), 9))
 (task("chained").si() | refund.si("next")).apply_async(link_error=refund.si("chained"))
 task("once", max_retries=0).delay()
 task("annotated").delay()
+task("handled", on_failure=lambda *_: note("handled"), autoretry_for=[Exception], max_retries=1, default_retry_delay=0).delay()
 task("keywords", autoretry_for=[Exception], retry_kwargs={"max_retries": 0}).delay()
 task("argument", lambda self: self.retry(max_retries=0), bind=True).delay()
 task("excluded", dont_autoretry_for=[TimeoutError]).delay()
@@ -58,9 +59,9 @@ def names(tasks, status):
 def test_only_ordinary_failures_are_retried(celery_worker, tasks):
     tasks.put(**PROTECT)
     worker = celery_worker(TASKS + FINAL + ORDINARY)
-    worker.wait_for(lambda: len(worker.notes()) >= 5 and tasks.counts()["ready"] + tasks.counts()["processing"] == 0)
-    assert names(tasks, "pending") == ["exhausted", "hung", "ordinary"] and tasks.counts()["dead"] == 12
-    assert set(worker.notes()) == {"chained", "killed", "linked", "pickled", "timed_out"}
+    worker.wait_for(lambda: len(worker.notes()) >= 6 and tasks.counts()["ready"] + tasks.counts()["processing"] == 0)
+    assert names(tasks, "pending") == ["exhausted", "hung", "ordinary"] and tasks.counts()["dead"] == 13
+    assert set(worker.notes()) == {"chained", "handled", "killed", "linked", "pickled", "timed_out"}
     assert {group["error_class"] for group in tasks.groups()} == {
         "PaymentTimeout", "TimeLimitExceeded", "WorkerLostError", "MaxRetriesExceededError", "Reject", "ExceptionGroup"}
 
