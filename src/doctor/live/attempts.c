@@ -138,16 +138,18 @@ static void find_long_attempt(struct engine *e, int64_t now, struct span queue, 
                                  .fix = span_str(fix)});
 }
 
-static void find_unseen_failures(const struct engine *e, struct span queue, doctor_found *found,
+/* It warns only under `protect`, which it defeats. Other servers' scripts may expect no warning for such consumers. */
+static void find_unseen_failures(struct engine *e, struct span queue, doctor_found *found,
                                  void *ctx) {
     const struct unseen_failures u = engine_unseen_failures(e, queue);
-    if (!unseen_failures_has_notice(u))
+    struct queue_view q;
+    if (!unseen_failures_has_notice(u) || engine_queue_brief(e, queue, &q) != OK)
         return;
     const struct unseen_failures_texts *texts = unseen_failures_texts(u.reason);
     struct buf fix = {.max = SIZE_MAX};
     doctor_put_dismissible_fix(&fix, texts->fix, queue);
     found(ctx, &(struct finding){.code = "D136",
-                                 .severity = SEVERITY_WARN,
+                                 .severity = q.effective->protects ? SEVERITY_WARN : SEVERITY_INFO,
                                  .is_advisory = true,
                                  .queue = queue,
                                  .fact = span_str(texts->summary),

@@ -84,7 +84,7 @@ def close(connection):
 def open_site(start):
     with contextlib.ExitStack() as stack:
         pager, chat = (stack.enter_context(Endpoint(200)) for _ in range(2))
-        flags = "--objectives-default", '{"dead_share": 0.05}', "--pager", f"json:{pager.url}"
+        flags = "--default.protect=true", "--objectives-default", '{"dead_share": 0.05}', "--pager", f"json:{pager.url}"
         yield lambda form="json": Site(start(*flags, "--chat", f"{form}:{chat.url}", amqp="127.0.0.1:0"), stack, pager, chat)
 
 
@@ -109,6 +109,8 @@ def test_a_celery_task_without_the_hook_is_shown_with_its_remedy(site, message):
     assert told["fix"] == finding["fix"] == f"{notice['fix']}. If this is intended: nixie dismiss jobs"
     for words in ["queues"], ["queues", "jobs"], ["doctor", "jobs"]:
         assert "nixie.hooks.celery(app)" in site.cli(*words)
+    site.client.patch("/queues/jobs", {"protect": False})
+    assert [finding["severity"] for finding in site.findings()] == ["info"]
 
 
 @pytest.mark.parametrize(("properties", "message"), [
