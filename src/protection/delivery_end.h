@@ -10,7 +10,9 @@
 
 /* A message's latest delivery, and the facts about its failures that are not durable. It starts with zeros. */
 struct tracked_delivery {
-    int64_t claimed_at;
+    int64_t claimed_at : 56;
+    /* Each failure of the message was a requeue (engine/delivery/dead_letters/last_retries.h). */
+    bool is_only_requeued : 1;
     uint32_t worker, host, key; /* hashes; 0 = unknown or none */
     /* The queue's totals of new messages at its first failure, modulo 2^32. */
     uint32_t events_before, failures_before;

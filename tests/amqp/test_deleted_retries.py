@@ -57,6 +57,13 @@ def test_requeued_messages_are_deleted_with_the_queue(server, kind):
     assert end_queue(server, connection, fail_all(connection, 3, requeue=True, **TEMPORARY[kind]), kind) == []
 
 
+def test_a_rejection_keeps_no_requeued_message_beside_it(server):
+    connection = connect(server)
+    channel = fail_all(connection, 1, requeue=False, **TEMPORARY["exclusive"])
+    channel.basic_reject(channel.basic_get("jobs")[0].delivery_tag, requeue=True)
+    assert [m["payload"] for m in end_queue(server, connection, channel, "exclusive")] == ["failed"]
+
+
 @pytest.mark.parametrize("kind", TEMPORARY)
 def test_more_retries_than_one_step_takes_reach_the_dead_letter_exchange(server, kind):
     connection = connect(server)

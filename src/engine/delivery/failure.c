@@ -308,7 +308,7 @@ void fail_rejected(struct engine *e, struct slot *s, int64_t now, const struct s
                               .fingerprint = error.fingerprint,
                               .worker = error.worker,
                               .worker_version = error.worker_version};
-    last_retries_note_failure(queue_at(&e->st, s->queue), f.is_requeue);
+    last_retries_note_failure(e, s, f.is_requeue);
     count_failure(e, s, now, &f);
 }
 

@@ -50,8 +50,8 @@ struct guard {
     int64_t review_at;        /* of the suspended retries and the recovery; 0 = never */
     int64_t slow_retry_at;    /* when a webhook's retry last timed out */
     int64_t poison_at; /* when a message was last lost with its worker twice in a row; 0 = never */
-    /* How consumers have failed the messages that were retried, since the start: */
-    bool has_retried_requeue, has_retried_rejection;
+    /* A message was retried after a rejection without requeue, since the start. */
+    bool has_retried_rejection;
     struct sliding_window claims; /* for the retry budget */
     uint64_t durations[32];       /* of attempts: 2^n milliseconds, since the start */
     int64_t usual_attempt_ms;     /* see struct longest_attempt */

@@ -6,19 +6,25 @@
 
 #include <sys/param.h>
 
-void last_retries_note_failure(struct queue *q, bool is_requeue) {
-    struct guard *g = guard_of(q);
-    g->has_retried_requeue |= is_requeue;
-    g->has_retried_rejection |= !is_requeue;
+void last_retries_note_failure(struct engine *e, const struct slot *s, bool is_requeue) {
+    struct tracked_delivery *d = delivery_find(&e->st, s);
+    guard_of(queue_at(&e->st, s->queue))->has_retried_rejection |= !is_requeue;
+    if (d != NULL)
+        d->is_only_requeued =
+            is_requeue && (d->is_only_requeued || slot_extra(&e->st, s)->retry_cause == RETRY_NONE);
 }
 
-/* A stored retry does not say whether it was rejected or requeued. Some clients requeue all that they have prefetched when they close, and
- * such messages are deleted on any server. */
 static bool may_have_rejected_retries(const struct queue *q) {
-    const struct guard *g = q->guard;
-    const bool has_only_requeues = g != NULL && g->has_retried_requeue && !g->has_retried_rejection;
     return q->retrying > 0 && q->effective.protects && q->effective.retries_rejected &&
-           queue_is_declared(q) && !has_only_requeues;
+           queue_is_declared(q);
+}
+
+/* Some clients requeue all that they have prefetched when they close, and such messages are deleted on any server. A stored retry does
+ * not say whether it was rejected or requeued. */
+static bool may_be_rejected_retry(const struct engine_state *st, const struct slot *s) {
+    const struct tracked_delivery *d = delivery_find(st, s);
+    return slot_extra(st, s)->retry_cause != RETRY_NONE && !s->is_resent &&
+           (d == NULL || !d->is_only_requeued);
 }
 
 static void end_retry(struct engine *e, uint32_t slot, int64_t now) {
@@ -42,7 +48,7 @@ enum err last_retries_end(struct engine *e, const struct queue *q, int64_t now,
             const struct slot *s = slot_at(&e->st, i);
             line = slot_line(s);
             after = slot_arrival(&e->st, s);
-            if (slot_extra(&e->st, s)->retry_cause == RETRY_NONE || s->is_resent)
+            if (!may_be_rejected_retry(&e->st, s))
                 continue;
             if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
                 return ERR_DISK_FULL;

@@ -5,7 +5,7 @@
 #include "engine/store/context.h"
 
 /* Notes how a consumer has failed a message that its queue retries. */
-void last_retries_note_failure(struct queue *q, bool is_requeue);
+void last_retries_note_failure(struct engine *e, const struct slot *s, bool is_requeue);
 
 /* One step of making dead letters of the retries of an AMQP queue under `protect`, before its deletion. ERR_DISK_FULL. */
 enum err last_retries_end(struct engine *e, const struct queue *q, int64_t now,
