@@ -17,10 +17,9 @@ static bool tracks_holds(const struct effective_policy *p) {
            (p->discards_evicted || p->dead_topic.is_set || p->is_cloud_queue);
 }
 
-/* In an ordered queue, each retry holds back the later messages of its key. */
+/* In an ordered queue, each retry that waits holds back the later messages of its key. */
 static bool is_held_back(const struct queue *q) {
-    const bool blocks_keys =
-        q->effective.base.order != ORDER_NONE && q->retrying + q->suspended > 0;
+    const bool blocks_keys = q->effective.base.order != ORDER_NONE && q->delayed > 0;
     return q->paused_at != 0 || blocks_keys || slowdown_of(q).kind != SLOWDOWN_NONE;
 }
 
