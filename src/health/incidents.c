@@ -112,6 +112,10 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
     }
     if (f->drops.late_since != 0) {
         const struct harm harm = {.first_at = f->drops.since, .harmed_at = f->drops.last_at};
+        /* Nothing has succeeded for as long, so a hung job and the drops are one problem. */
+        struct objective_incident *active = incident_list_find(s, INCIDENT_LATE, harm.error);
+        if (active != NULL)
+            active->is_only_running = false;
         add_late_harm(s, f, &harm, false);
     }
 }
