@@ -5,7 +5,8 @@
 
 void drop_streak_add(struct drop_streak *s, int64_t now, struct drop_counts totals) {
     if (s->since == 0)
-        *s = (struct drop_streak){.since = now, .before = totals};
+        *s = (struct drop_streak){
+            .since = now, .before = totals, .follows_return = s->follows_return};
     s->since = MIN(s->since, now); /* the clock may have been set back */
     s->last_at = now;
 }

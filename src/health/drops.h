@@ -8,13 +8,15 @@ struct drop_counts {
     uint64_t expired, over_length;
 };
 
-/* The drops since the last success, or since a worker returned. Zeros if there are none. */
+/* The drops since the last success, or since a worker returned. `since` is 0 if there are none. */
 struct drop_streak {
     int64_t since, last_at;
     /* The queue's totals before the first drop. */
     struct drop_counts before;
     /* When the queue was last seen without a worker, or 0. */
     int64_t unattended_at;
+    /* A worker's return has ended an earlier streak, but nothing has succeeded since. */
+    bool follows_return;
 };
 
 /* A streak with its current figures. */

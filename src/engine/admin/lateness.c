@@ -58,19 +58,31 @@ static struct running_message find_running(struct engine *e, const struct queue 
 
 /* -- dropped messages -------------------------------------------------------------------------- */
 
-/* A worker that has been there throughout, and has finished nothing, ends no streak. Nor does one that only reconnects after a restart
- * of the server, or that finds the queue paused. */
+static bool has_worker_returned(const struct queue *q) {
+    const int64_t unattended_at = q->objective_state.drops.unattended_at;
+    return unattended_at != 0 && q->paused_at == 0 &&
+           (q->watchers > 0 || q->claimed_at >= unattended_at);
+}
+
+/* A hung worker may be restarted again and again, so a further return needs a success, unless it finds no work. */
+static void note_worker_return(struct queue *q) {
+    struct objective_state *state = &q->objective_state;
+    state->drops.unattended_at = 0;
+    if (state->drops.follows_return && q->ready + q->count[STATE_PROCESSING] > 0)
+        return;
+    state->drops = (struct drop_streak){.follows_return = true};
+    incidents_note_return(&state->incidents);
+}
+
+/* A worker that has been there throughout does not return. Nor does one that only reconnects after a restart of the server. */
 void lateness_review_drops(struct engine *e, struct queue *q, int64_t now) {
     struct drop_streak *drops = &q->objective_state.drops;
     if (drops->since == 0)
         return;
-    const bool has_returned = drops->unattended_at != 0 && q->paused_at == 0 &&
-                              (q->watchers > 0 || q->claimed_at >= drops->unattended_at);
-    if (has_returned)
-        incidents_note_return(&q->objective_state.incidents);
-    if (has_returned || queue_objectives(e, q).finish_ms == 0 ||
-        queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
+    if (queue_objectives(e, q).finish_ms == 0 || queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
         *drops = (struct drop_streak){0};
+    else if (has_worker_returned(q))
+        note_worker_return(q);
     else if (!queue_has_worker(q, now) && now - e->first_tick_at > LIMIT_WORKER_SEEN_MS)
         drops->unattended_at = now;
 }

@@ -91,9 +91,13 @@ static const struct stored_field ACKED_FIELDS[] = {
 };
 
 static const struct stored_field DROP_FIELDS[] = {
-    FIELD(drop_streak, since),          FIELD(drop_streak, last_at),
-    FIELD(drop_streak, before.expired), FIELD(drop_streak, before.over_length),
-    FIELD(drop_streak, unattended_at),  {0},
+    FIELD(drop_streak, since),
+    FIELD(drop_streak, last_at),
+    FIELD(drop_streak, before.expired),
+    FIELD(drop_streak, before.over_length),
+    FIELD(drop_streak, unattended_at),
+    FIELD(drop_streak, follows_return),
+    {0},
 };
 
 void objective_state_release(struct objective_state *state) {

@@ -17,8 +17,7 @@ void objectives_note_success(struct queue *q, int64_t now, bool is_resent) {
     if (!objectives_are_set(o))
         return;
     incidents_note_successes(&q->objective_state.incidents, o, now, !is_resent);
-    if (q->objective_state.drops.since != 0)
-        q->objective_state.drops = (struct drop_streak){0};
+    q->objective_state.drops = (struct drop_streak){0};
     if (!is_resent && o->dead_share > 0 && !q->objective_state.incidents.lacks_successes)
         excess_note_finish(&q->objective_state.excess, o->dead_share, now, false);
 }

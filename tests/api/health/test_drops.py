@@ -80,6 +80,19 @@ def test_a_return_is_noticed_after_a_short_absence_too(start):
     assert site.wait(2) == "healthy" and site.incidents() == []
 
 
+def test_restarts_of_a_worker_that_finishes_nothing_hide_no_stall(start):
+    site = work_queue(start, lease_seconds=30, max_retries=100)
+    for _ in range(6):
+        produce(site, 50)
+        site.send()
+        assert site.claim()
+        site.wait(2)
+    assert site.kinds() == ["late"] and len(site.documents()) == 1
+    site.wait(HOUR)
+    site.wait(HOUR)
+    assert site.claim() == [] and site.wait(2) != "stalled" and site.incidents() == []
+
+
 def test_a_worker_that_polls_a_paused_queue_ends_nothing(start):
     site = work_queue(start)
     site.queue.pause()
