@@ -137,7 +137,7 @@ def test_messages_behind_the_retry_of_their_key_are_kept(world):
 
 def test_a_retry_without_a_wait_holds_back_no_other_key(world):
     queue = world.queue(protect=True, order="block", lease_seconds=60, backoff={"kind": "fixed", "base_seconds": 0}, **ANY_TTL)
-    fill(queue, 1, key="live")
+    fill(queue, 2, key="live")
     queue.fail(queue.claim())
     retry = queue.claim()
     fill(queue, 3, key="departed")
@@ -145,7 +145,7 @@ def test_a_retry_without_a_wait_holds_back_no_other_key(world):
     assert retry["key"] == "live" and queue.info()["retrying"] == 1
     queue.succeed(retry)
     world.wait(TTL)
-    assert outcome(queue) == (0, 3)
+    assert outcome(queue) == (0, 4)
 
 
 def test_a_paused_queue_keeps_its_messages(world):
