@@ -26,6 +26,10 @@ class ReportErrors(Middleware):  # type: ignore[misc]
 
     def before_nack(self, broker: Any, message: Any) -> None:
         error = message._exception
-        if error is not None:
-            overrides = {"detail": with_note(describe(error)["detail"])} if is_final(broker, message, error) else {}
-            self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}), **overrides)
+        if error is None:
+            return
+        if is_final(broker, message, error):
+            self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}),
+                                   detail=with_note(describe(error)["detail"]))
+        else:
+            self._reporter.report(message.queue_name, message.message_id, error)
