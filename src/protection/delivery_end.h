@@ -10,9 +10,7 @@
 
 /* A message's latest delivery, and the facts about its failures that are not durable. It starts with zeros. */
 struct tracked_delivery {
-    int64_t claimed_at : 56;
-    /* Each failure of the message was a requeue (engine/delivery/dead_letters/last_retries.h). */
-    bool is_only_requeued : 1;
+    int64_t claimed_at;
     uint32_t worker, host, key; /* hashes; 0 = unknown or none */
     /* The queue's totals of new messages at its first failure, modulo 2^32. */
     uint32_t events_before, failures_before;
@@ -26,7 +24,8 @@ struct tracked_delivery {
     /* Of the message: */
     bool has_failed : 1, was_lost : 1, was_suspended : 1;
     bool had_second_worker : 1, had_second_host : 1, had_second_version : 1;
-    uint32_t returns : 4; /* engine/delivery/repeated_returns.h */
+    bool is_only_requeued : 1; /* engine/delivery/dead_letters/last_retries.h */
+    uint32_t returns : 4;      /* engine/delivery/repeated_returns.h */
     /* Of its latest failure: */
     bool is_lost : 1;
     bool has_retry_route : 1;

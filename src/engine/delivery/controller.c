@@ -90,7 +90,7 @@ void controller_note_delivery(struct engine *e, const struct slot *s,
     if (!r->is_steady) /* the worker may be new */
         queue_memory_update(q);
     d->is_known = true;
-    d->claimed_at = r->now & EXTRA_TIME_MAX;
+    d->claimed_at = r->now;
     d->worker = r->worker;
     d->host = r->host;
     d->version = r->version_number & 15U;
