@@ -5,8 +5,8 @@
 
 /* Its own, or the default as far as that applies. A deleted queue has none. */
 struct objectives queue_objectives(const struct engine *e, const struct queue *q);
-/* Zeros, at little cost, for a queue without objectives. */
 struct drop_facts queue_drop_facts(const struct queue *q, int64_t finish_ms);
+/* Zeros, at little cost, for a queue without objectives. */
 struct objective_facts objective_facts_of(const struct engine *e, const struct queue *q,
                                           int64_t now);
 /* True for the queue of a source that collects only dead letters. */

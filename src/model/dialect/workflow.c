@@ -152,11 +152,10 @@ static bool names_task(struct span json) {
 
 /* Protocol 1 has its fields in the body, and begins with the name. Other programs use such names too, but not `taskset`. */
 bool celery_is_task(struct span headers, struct span payload) {
-    static const char task[] = "\"task\"", taskset[] = "\"taskset\"";
-    if (headers.n > 0 && memmem(headers.p, headers.n, task, sizeof task - 1) != NULL)
+    if (text_contains(headers, "\"task\""))
         return names_task(headers);
     return payload.p != NULL && span_starts_with(payload, "{\"task\"") &&
-           memmem(payload.p, payload.n, taskset, sizeof taskset - 1) != NULL && names_task(payload);
+           text_contains(payload, "\"taskset\"") && names_task(payload);
 }
 
 /* Only the queue's name precedes the actor's. */

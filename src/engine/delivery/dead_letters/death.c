@@ -239,3 +239,7 @@ void die_of_deliveries(struct engine *e, struct slot *s, int64_t now) {
 void die_of_length(struct engine *e, struct slot *s, int64_t now) {
     die_unclaimed(e, s, now, EVENT_EXPIRED, REASON_MAX_LENGTH);
 }
+
+void die_of_rejection(struct engine *e, struct slot *s, int64_t now) {
+    die_unclaimed(e, s, now, EVENT_EXPIRED, REASON_REJECTED);
+}

@@ -10,6 +10,8 @@
 void expire_message(struct engine *e, struct slot *s, int64_t now);
 void die_of_deliveries(struct engine *e, struct slot *s, int64_t now);
 void die_of_length(struct engine *e, struct slot *s, int64_t now);
+/* A rejected message whose retries are cut short, because its queue is being deleted. */
+void die_of_rejection(struct engine *e, struct slot *s, int64_t now);
 
 /* A message that arrives at a full queue whose policy accepts it as dead of max_length. It goes where the queue's dead letters go. */
 struct arrival {

@@ -2,7 +2,6 @@
 
 #include "engine/delivery/dead_letters/death.h"
 #include "engine/delivery/guard.h"
-#include "engine/inspect/letter_facts.h"
 
 #include <sys/param.h>
 
@@ -27,15 +26,6 @@ static bool may_be_rejected_retry(const struct engine_state *st, const struct sl
            (d == NULL || !d->is_only_requeued);
 }
 
-static void end_retry(struct engine *e, uint32_t slot, int64_t now) {
-    const struct slot *s = slot_at(&e->st, slot);
-    now = MAX(now, (int64_t)s->updated_at); /* a test clock starts at 0 */
-    struct record_state r = change_of(e, s, now, EVENT_EXPIRED);
-    const struct record_event failure = read_last_failure(e, s);
-    const struct failure_facts facts = facts_of_failure(e, s, &failure, REASON_REJECTED);
-    emit_death(e, &r, slot, now, &facts, true);
-}
-
 enum err last_retries_end(struct engine *e, const struct queue *q, int64_t now,
                           struct time_budget *budget, bool *ret_is_done) {
     /* The death of a key's head makes the next message ready, so the ready ones come last. */
@@ -45,7 +35,7 @@ enum err last_retries_end(struct engine *e, const struct queue *q, int64_t now,
         uint64_t after = 0;
         for (uint32_t i;
              may_have_rejected_retries(q) && (i = set_after(&e->st, q, sets[k], line, after));) {
-            const struct slot *s = slot_at(&e->st, i);
+            struct slot *s = slot_at(&e->st, i);
             line = slot_line(s);
             after = slot_arrival(&e->st, s);
             if (!may_be_rejected_retry(&e->st, s))
@@ -56,7 +46,7 @@ enum err last_retries_end(struct engine *e, const struct queue *q, int64_t now,
                 *ret_is_done = false;
                 return OK;
             }
-            end_retry(e, i, now);
+            die_of_rejection(e, s, MAX(now, (int64_t)s->updated_at)); /* a test clock starts at 0 */
         }
     }
     *ret_is_done = true;
