@@ -145,10 +145,6 @@ void title_for_page(struct span title, bool shows_values, struct span handler_pa
     buf_add_span(out, rest);
 }
 
-void title_for_alert(struct span title, bool shows_values, struct buf *out) {
-    title_for_page(title, shows_values, (struct span){0}, out);
-}
-
 void title_hide_values(struct span title, struct buf *out) {
     buf_clear(out);
     title = add_labels(title, false, (struct span){0}, out);

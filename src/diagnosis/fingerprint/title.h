@@ -8,9 +8,8 @@
 void title_hide_values(struct span title, struct buf *out);
 /* Identifies an error by its title, without values such as order numbers, and without the task. 0 for an empty title. */
 uint64_t title_error_hash(struct span title);
-/* The same as title_hide_values for only the values of splits and of `group_by`. With `shows_values`, it hides just their addresses and identifiers. */
-void title_for_alert(struct span title, bool shows_values, struct buf *out);
-/* The same, but the value of the field `handler_path` is a handler's name, which it shows. */
+/* Like title_hide_values, but hides only the values of splits and of `group_by`. With `shows_values`, it hides just the addresses and
+ * identifiers in them. It always shows the value of the field `handler_path` in that way, because that is a handler's name. */
 void title_for_page(struct span title, bool shows_values, struct span handler_path,
                     struct buf *out);
 /* Skips a type such as Go's "*errors.errorString: ", with which errors and the titles of release 0.5 begin. */
