@@ -116,7 +116,7 @@ void options_print_help(const struct command *c) {
         help_printf("\n%s", c->help);
     for (const char *const *section = c->sections; section != NULL && *section != NULL; section++)
         help_printf("\n%s", *section);
-    if (c->options != NULL) {
+    if (c->options != NULL && c->options[0].name != NULL) {
         (void)puts("\nOptions:");
         print_specs(c->options);
     }

@@ -51,8 +51,6 @@ static int run_alerts(struct cli *cli, char **args) {
     return result;
 }
 
-static const struct option_spec options[] = {OPTION_END};
-
 const struct command alerts_command = {
     .name = "alerts",
     .summary = "Send a test page and its recovery to the server's receivers",
@@ -63,6 +61,5 @@ const struct command alerts_command = {
     .examples = "  nixie alerts test\n",
     .args_min = 1,
     .args_max = 1,
-    .options = options,
     .run = run_alerts,
 };

@@ -626,9 +626,7 @@ static int check(const struct cli *cli, const char *key, const struct change *c)
 static struct change given;
 
 static const struct option_spec options[] = {
-    {.name = "ack",
-     .flag = &given.acks,
-     .help = "mark the cause as acknowledged (under investigation)"},
+    {.name = "ack", .flag = &given.acks, .help = "acknowledge the cause, to limit its pages"},
     {.name = "resolve", .flag = &given.resolves, .help = "mark the cause as resolved"},
     {.name = "open", .flag = &given.opens, .help = "reopen the cause"},
     {.name = "owner",
@@ -687,7 +685,10 @@ const struct command group_command = {
     .usage = "KEY [--ack | --resolve | --open] [options]",
     .help =
         "A unique prefix of the key is sufficient. The state, owner and note are kept when the group\n"
-        "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n",
+        "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n\n"
+        "Use --ack while the cause's incident is open. Its further dead letters then send no page for a day, unless\n"
+        "their rate grows tenfold. Other errors and late messages still page. With --mute, the cause's dead letters\n"
+        "still count against the objectives, and so can page too.\n",
     .examples = "  nixie group v3:0123\n"
                 "  nixie group v3:0123 --ack --owner ann --note 'waiting for the provider'\n"
                 "  nixie group v3:0123 --resolve --reason 'fixed in 1.4.3'\n"
