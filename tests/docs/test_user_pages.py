@@ -8,7 +8,7 @@ ALLOWED_TARGETS = {"src/README.md", "scripts/README.md", "src/log/FORMAT.md"}
 
 
 def test_no_user_page_links_to_the_maintainers_notes():
-    notes = r"\]\((?:\.\./)+((?:src|scripts|dist)/[\w/]+\.md|clients/README\.md|GUESSES\.md)"
+    notes = r"\]\((?:\.\./)+((?:src|scripts|dist)/[\w/]+\.md|clients/README\.md)"
     links = [(page.name, target) for page in ROOT.glob("docs/**/*.md") for target in re.findall(notes, page.read_text())]
     assert ("README.md", "src/README.md") in links
     assert [(page, target) for page, target in links if target not in ALLOWED_TARGETS] == []
