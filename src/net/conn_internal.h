@@ -130,7 +130,7 @@ void conn_send_tls_end(struct conn *c);
 /* -- probe_reserve.c ------------------------------------------------------------------------- */
 
 /* Its size under this limit on file descriptors. */
-unsigned probe_reserve_slots(uint64_t descriptors_max);
+unsigned probe_reserve_slots(void);
 /* True if conn_use_reserve would succeed for its next connection. */
 bool probe_reserve_has_room(const struct listener *l);
 void probe_reserve_leave(struct conn *c); /* if it is in it */

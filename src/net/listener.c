@@ -6,17 +6,17 @@
 #include "base/mem.h"
 #include "net/conn.h"
 #include "net/conn_internal.h"
+#include "net/descriptors.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -178,19 +178,16 @@ static void warn_of_accept_error(struct listener *l, int error) {
     }
 }
 
-/* Descriptors come lowest number first, so a number shows how many are left. */
-struct descriptor_marks {
-    rlim_t probes_only; /* from here on, they are kept for health checks and files */
-    rlim_t shed;        /* files have used half of theirs */
-};
+static unsigned kept_for_files(void) {
+    return MIN(descriptors_max() / 4, KEPT_BACK);
+}
 
-static struct descriptor_marks descriptor_marks(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return (struct descriptor_marks){RLIM_INFINITY, RLIM_INFINITY};
-    rlim_t max = limit.rlim_cur, files = max / 4 < KEPT_BACK ? max / 4 : KEPT_BACK;
-    rlim_t probes = 2 * (rlim_t)probe_reserve_slots(max); /* a relay needs two for each */
-    return (struct descriptor_marks){.probes_only = max - files - probes, .shed = max - files / 2};
+/* Whether the connection just accepted has taken a descriptor that is kept for files or health
+ * checks. A relay needs two for each health check. */
+static bool is_short_of_descriptors(const struct listener *l) {
+    const unsigned probes = 2 * probe_reserve_slots();
+    const unsigned unused = probes - MIN(probes, l->loop->probe_count);
+    return !descriptors_are_free(l->fd, kept_for_files() + unused);
 }
 
 static void warn_of_descriptors(struct listener *l) {
@@ -205,10 +202,7 @@ static void warn_of_descriptors(struct listener *l) {
 
 /* Files were opened since the connections were let in: some of those make way. */
 static void shed_connections(struct listener *l) {
-    int lowest_free = fcntl(l->fd, F_DUPFD_CLOEXEC, 0);
-    if (lowest_free >= 0)
-        close(lowest_free);
-    if (lowest_free >= 0 && (rlim_t)lowest_free < descriptor_marks().shed)
+    if (descriptors_are_free(l->fd, kept_for_files() / 2 + 1))
         return;
     int n = 0;
     for (struct conn *c = l->conns; c != NULL && n < SHED; c = c->next) {
@@ -242,7 +236,7 @@ static bool accept_one(struct listener *l) {
         }
         return true; /* the trouble of one connection, or of its network; see accept(2) */
     }
-    const bool is_short = (rlim_t)fd >= descriptor_marks().probes_only;
+    const bool is_short = is_short_of_descriptors(l);
     if (is_short)
         warn_of_descriptors(l);
     if (is_short && !answers_probes) {

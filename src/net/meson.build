@@ -9,6 +9,7 @@ hot_sources += files(
 core_sources += files(
   'budget.c',
   'crypto.c',
+  'descriptors.c',
   'destination.c',
   'forwarded.c',
   'listener.c',

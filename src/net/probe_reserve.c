@@ -6,23 +6,21 @@
  * P2 While there is no such connection, the listener does not accept, and newcomers wait in the kernel's queue.
  * P3 Silence in that queue counts. However many connections send nothing, they delay a health check by about GRACE_MS. */
 #include "net/conn_internal.h"
+#include "net/descriptors.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
-#include <sys/resource.h>
 
 enum { GRACE_MS = 500, SLOTS_MIN = 4, SLOTS_MAX = 64, DESCRIPTORS_PER_SLOT = 128 };
 
-unsigned probe_reserve_slots(uint64_t descriptors_max) {
-    return (unsigned)MAX(MIN(descriptors_max / DESCRIPTORS_PER_SLOT, SLOTS_MAX), SLOTS_MIN);
+unsigned probe_reserve_slots(void) {
+    return MAX(MIN(descriptors_max() / DESCRIPTORS_PER_SLOT, SLOTS_MAX), SLOTS_MIN);
 }
 
 static bool is_full(const struct loop *l) {
-    struct rlimit limit;
-    return l->probe_count >= SLOTS_MIN && (getrlimit(RLIMIT_NOFILE, &limit) != 0 ||
-                                           l->probe_count >= probe_reserve_slots(limit.rlim_cur));
+    return l->probe_count >= SLOTS_MIN && l->probe_count >= probe_reserve_slots();
 }
 
 /* One that has sent nothing goes before one that is in a handshake or waits for its reply. */
