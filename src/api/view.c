@@ -605,7 +605,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         put_health(w, more);
     put_unseen_failures(w, more->unseen_failures);
     if (more->objectives != NULL)
-        put_objectives(w, more->objectives, &q->effective->defaults->objectives);
+        put_objectives(w, more->objectives, &q->effective->defaults->values.objectives);
     put_counts(w, q);
     if (q->retrying > 0)
         view_number(w, "retrying", q->retrying);

@@ -479,7 +479,7 @@ static bool set(void *ctx, const struct settings_row *row, const char *text, str
     if (row->owner == OWN)
         return set_own(k->config, row->setting->id, text, t);
     if (row->owner == DEFAULTS)
-        return default_settings_set(&k->config->defaults, row->setting, text, t);
+        return default_settings_check(row->setting, text, t);
     if (row->owner == ALERTS)
         return alert_settings_set(&k->config->alerts, row->setting->id, text, t);
     if (row->owner == PROXY)
@@ -532,7 +532,8 @@ static struct config *config_new(struct fronts *fronts) {
     for (unsigned i = 0; i < fronts->count; i++)
         settings_add(c->settings, fronts->all[i].front->rows, i);
     settings_add(c->settings, own_rows, OWN);
-    settings_add(c->settings, default_rows, DEFAULTS);
+    settings_add(c->settings, default_rows(), DEFAULTS);
+    settings_add(c->settings, legacy_default_rows, DEFAULTS);
     settings_add(c->settings, alert_rows, ALERTS);
     settings_add(c->settings, proxy_rows, PROXY);
     settings_add(c->settings, cluster_rows, CLUSTER);

@@ -1,44 +1,99 @@
 #include "app/default_settings.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "cli/policy/settings_patch.h"
+#include "model/policy/resolve.h"
 #include "model/policy/units.h"
 
+#include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 enum { SET_DEFAULT, SET_PROTECT, SET_OBJECTIVES_DEFAULT };
 
-#define DEFAULT(path, value_name, built_in, text)                                                  \
-    {                                                                                              \
-        .name = DEFAULT_SETTING_PREFIX path, .value = (value_name), .id = SET_DEFAULT,             \
-        .traits = SETTING_LIVE, .otherwise = (built_in), .help = (text)                            \
-    }
+/* -- the rows ---------------------------------------------------------------------------------- */
+
+enum { DEFAULTS_MAX = 8 + RESOLVED_SETTINGS_MAX }; /* with those of enum policy_member */
 
 // clang-format off
-const struct setting default_rows[] = {
-    DEFAULT("max_retries", "N", "3", "attempts after which a failing message is dead"),
-    DEFAULT("retry_rejected", "true|false", "as protect", "count an AMQP rejection or requeue as a failed attempt"),
-    DEFAULT("backoff.kind", "KIND", "exponential", "wait between attempts: exponential, fixed or list"),
-    DEFAULT("backoff.base_seconds", "SECONDS", "1", "the fixed wait, or the base of the exponential one"),
-    DEFAULT("backoff.factor", "N", "2", "growth of the exponential wait with each attempt"),
-    DEFAULT("backoff.cap_seconds", "SECONDS", "1h", "longest exponential wait"),
-    DEFAULT("backoff.list_seconds", "[SECONDS,...]", NULL, "the waits of the kind list"),
-    DEFAULT("backoff.jitter", "none|full|equal", "none", "random shortening of each wait"),
-    DEFAULT("lease_seconds", "SECONDS", "5m", "time after which a silent worker loses its message"),
-    DEFAULT("max_attempt_seconds", "SECONDS", "none", "time limit of one attempt"),
-    DEFAULT("protect", "true|false", "false", "hold retries during an outage, instead of using up attempts"),
-    DEFAULT("outage_share", "SHARE", "50%", "share of failing messages that is an outage"),
-    DEFAULT("outage_seconds", "SECONDS", "1h", "longest time for which protect holds a message"),
-    DEFAULT("objectives.finish_seconds", "SECONDS", "none", "time within which a message should finish"),
-    DEFAULT("objectives.dead_share", "SHARE", "none", "share of messages that may die"),
-    DEFAULT("objectives.dead_per_hour", "N", "none", "deaths allowed per hour where no share applies"),
-    DEFAULT("objectives.success_seconds", "SECONDS", "none", "longest time without a success"),
+const struct setting legacy_default_rows[] = {
     {.name = "protect", .id = SET_PROTECT, .traits = SETTING_LIVE, .help = "older form of default.protect"},
     {.name = "objectives-default", .value = "JSON", .id = SET_OBJECTIVES_DEFAULT, .traits = SETTING_LIVE, .otherwise = "none",
      .help = "older form of default.objectives; only for queues without any of their own"},
     {0},
 };
 // clang-format on
+
+struct row_texts {
+    char name[sizeof DEFAULT_SETTING_PREFIX + POLICY_PATH_BYTES], built_in[32];
+};
+
+static bool is_duration(const struct policy_field *f) {
+    return strstr(f->name, "_seconds") != NULL;
+}
+
+static const char *value_name_of(const struct policy_field *f) {
+    return f->type == POLICY_BOOL     ? "true|false"
+           : f->type == POLICY_CHOICE ? "KIND"
+           : f->type == POLICY_SHARE  ? "SHARE"
+           : f->type == POLICY_WAITS  ? "[SECONDS,...]"
+           : is_duration(f)           ? "SECONDS"
+                                      : "N";
+}
+
+/* As a person would write it. The result may be in `texts`. */
+static const char *built_in_of(const struct policy_field *f, struct row_texts *texts) {
+    if (f->built_in != NULL || f->type == POLICY_WAITS)
+        return f->built_in;
+    if (f->type == POLICY_BOOL)
+        return f->fallback != 0 ? "true" : "false";
+    if (f->type == POLICY_CHOICE)
+        return f->choices[(int)f->fallback];
+    if (f->fallback == 0)
+        return "none";
+    if (f->type == POLICY_SHARE)
+        snprintf(texts->built_in, sizeof texts->built_in, "%g%%", f->fallback * 100);
+    else if (is_duration(f) && (int64_t)f->fallback % 3600 == 0)
+        snprintf(texts->built_in, sizeof texts->built_in, "%gh", f->fallback / 3600);
+    else if (is_duration(f) && (int64_t)f->fallback % 60 == 0)
+        snprintf(texts->built_in, sizeof texts->built_in, "%gm", f->fallback / 60);
+    else
+        snprintf(texts->built_in, sizeof texts->built_in, "%.10g", f->fallback);
+    return texts->built_in;
+}
+
+static struct setting setting_of(const struct policy_row *row, struct row_texts *texts) {
+    char path[POLICY_PATH_BYTES];
+    snprintf(texts->name, sizeof texts->name, DEFAULT_SETTING_PREFIX "%s",
+             policy_row_path(row, path));
+    return (struct setting){.name = texts->name,
+                            .value = value_name_of(row->field),
+                            .id = SET_DEFAULT,
+                            .traits = SETTING_LIVE,
+                            .otherwise = built_in_of(row->field, texts),
+                            .help = row->field->help};
+}
+
+const struct setting *default_rows(void) {
+    static struct setting rows[DEFAULTS_MAX + 1];
+    static struct row_texts texts[DEFAULTS_MAX];
+    if (rows[0].name != NULL)
+        return rows;
+    size_t count = 0;
+    for (enum policy_section section = SECTION_RETRIES; section < SECTION_END; section++) {
+        for (struct policy_row row = {0}; policy_row_next(&row);) {
+            if (row.field->section != section || !row.field->is_inherited)
+                continue;
+            assert(count < DEFAULTS_MAX);
+            rows[count] = setting_of(&row, &texts[count]);
+            count++;
+        }
+    }
+    return rows;
+}
+
+/* -- one value --------------------------------------------------------------------------------- */
 
 static const char *path_of(const struct setting *setting) {
     return setting->name + strlen(DEFAULT_SETTING_PREFIX);
@@ -54,7 +109,8 @@ static bool add_to_document(const struct setting *setting, const char *text, str
            trouble_say(t, "%s", error.text);
 }
 
-static bool set_legacy_objectives(const char *text, struct objectives *ret, struct trouble *t) {
+/* Appends the value of `objectives-default` as JSON with plain numbers. */
+static bool read_legacy_objectives(const char *text, struct buf *out, struct trouble *t) {
     struct json_error error;
     struct json *given = json_parse(span_str(text), &error);
     if (given == NULL)
@@ -65,20 +121,36 @@ static bool set_legacy_objectives(const char *text, struct objectives *ret, stru
     json_free(given);
     struct field_errors errors = {0};
     objectives_check(value, &errors);
-    if (errors.count == 0) {
-        *ret = objectives_read(value);
-        ret->is_legacy_default = true;
-    }
+    if (errors.count == 0)
+        json_dump_exact(value, out);
     json_free(value);
     return errors.count == 0 ||
            trouble_say(t, "%s %s", errors.items[0].field, errors.items[0].message);
 }
 
-bool default_settings_set(struct policy_defaults *d, const struct setting *setting,
-                          const char *text, struct trouble *t) {
-    if (setting->id == SET_PROTECT)
-        return value_switch(text, &d->protects, t);
-    return setting->id != SET_OBJECTIVES_DEFAULT || set_legacy_objectives(text, &d->objectives, t);
+/* Appends the member of a policy document for which a legacy setting stands. */
+static bool add_legacy_member(const struct setting *setting, const char *text, struct buf *out,
+                              struct trouble *t) {
+    if (setting->id == SET_OBJECTIVES_DEFAULT) {
+        json_add_name(span_str("objectives"), out);
+        return read_legacy_objectives(text, out, t);
+    }
+    bool is_on;
+    if (!value_switch(text, &is_on, t))
+        return false;
+    json_add_name(span_str("protect"), out);
+    buf_add_str(out, is_on ? "true" : "null");
+    return true;
+}
+
+bool default_settings_check(const struct setting *setting, const char *text, struct trouble *t) {
+    if (setting->id == SET_DEFAULT)
+        return true;
+    struct buf document = {.max = SIZE_MAX};
+    buf_add_byte(&document, '{');
+    const bool is_valid = add_legacy_member(setting, text, &document, t);
+    buf_release(&document);
+    return is_valid;
 }
 
 /* -- all of them together ---------------------------------------------------------------------- */
@@ -87,20 +159,33 @@ static const struct given *given_of(const struct settings *s, const char *name) 
     return settings_next(s, settings_find(s, name), NULL);
 }
 
-static void add_objective_lines(const struct objectives *o, struct buf *out) {
-    const char *start = "\n  " DEFAULT_SETTING_PREFIX "objectives.";
-    if (o->finish_ms != 0)
-        buf_printf(out, "%sfinish_seconds = %.9g", start, (double)o->finish_ms / 1000);
-    if (o->has_dead_share)
-        buf_printf(out, "%sdead_share = %.9g", start, o->dead_share);
-    if (o->has_dead_per_hour)
-        buf_printf(out, "%sdead_per_hour = %.10g", start, o->dead_per_hour);
-    if (o->success_ms != 0)
-        buf_printf(out, "%ssuccess_seconds = %.9g", start, (double)o->success_ms / 1000);
+/* The legacy settings as a policy document, which the caller frees. They have passed default_settings_check. */
+static struct json *read_legacy_document(const struct settings *s) {
+    struct buf text = {.max = SIZE_MAX};
+    struct trouble ignored;
+    buf_add_byte(&text, '{');
+    for (const struct setting *row = legacy_default_rows; row->name != NULL; row++) {
+        const struct given *g = given_of(s, row->name);
+        if (g != NULL)
+            (void)add_legacy_member(row, g->text, &text, &ignored);
+    }
+    buf_add_byte(&text, '}');
+    struct json *document = json_parse_stored(buf_span(&text));
+    buf_release(&text);
+    return document;
+}
+
+static void add_objective_lines(const struct json *objectives, struct buf *out) {
+    for (const struct policy_field *f = objective_fields; f->name != NULL; f++) {
+        const struct json *value = json_get(objectives, f->name);
+        if (json_is(value, JSON_INTEGER) || json_is(value, JSON_REAL))
+            buf_printf(out, "\n  " DEFAULT_SETTING_PREFIX "objectives.%s = %.10g", f->name,
+                       json_number(value));
+    }
 }
 
 /* Refuses `newer` if the older setting for the same thing is given too. */
-static bool check_no_legacy(const struct policy_defaults *d, const struct settings *s,
+static bool check_no_legacy(const struct json *legacy, const struct settings *s,
                             const struct given *newer, struct trouble *t) {
     const char *name = newer->row->setting->name;
     const bool is_protect = strcmp(name, DEFAULT_SETTING_PREFIX "protect") == 0;
@@ -112,9 +197,10 @@ static bool check_no_legacy(const struct policy_defaults *d, const struct settin
         return true;
     struct buf lines = {.max = SIZE_MAX};
     if (is_protect)
-        buf_printf(&lines, "\n  %s = %s", name, d->protects ? "true" : "false");
+        buf_printf(&lines, "\n  %s = %s", name,
+                   member_is_true(legacy, "protect") ? "true" : "false");
     else
-        add_objective_lines(&d->objectives, &lines);
+        add_objective_lines(json_get(legacy, "objectives"), &lines);
     (void)trouble_say(t, "cannot be combined with %s. Remove it%s%.*s", name,
                       lines.n > 0 ? ", and write instead:" : "", (int)lines.n,
                       (const char *)lines.p);
@@ -122,14 +208,14 @@ static bool check_no_legacy(const struct policy_defaults *d, const struct settin
     return settings_place_error(s, older, t);
 }
 
-static bool read_document(const struct policy_defaults *d, const struct settings *s,
-                          struct buf *document, struct trouble *t) {
+static bool read_document(const struct json *legacy, const struct settings *s, struct buf *document,
+                          struct trouble *t) {
     buf_add_str(document, "{}");
-    for (const struct setting *row = default_rows; row->id == SET_DEFAULT; row++) {
+    for (const struct setting *row = default_rows(); row->name != NULL; row++) {
         const struct given *g = given_of(s, row->name);
         if (g == NULL)
             continue;
-        if (!check_no_legacy(d, s, g, t))
+        if (!check_no_legacy(legacy, s, g, t))
             return false;
         if (!add_to_document(row, g->text, document, t))
             return settings_place_error(s, g, t);
@@ -140,7 +226,7 @@ static bool read_document(const struct policy_defaults *d, const struct settings
 /* The setting that an error is about may be one that is missing. */
 static bool report_error(const struct settings *s, const struct field_error *error,
                          struct trouble *t) {
-    for (const struct setting *row = default_rows; row->id == SET_DEFAULT; row++) {
+    for (const struct setting *row = default_rows(); row->name != NULL; row++) {
         const struct given *g = given_of(s, row->name);
         if (g != NULL && strncmp(error->field, path_of(row), strlen(path_of(row))) == 0) {
             (void)trouble_say(t, "%s", error->message);
@@ -150,20 +236,26 @@ static bool report_error(const struct settings *s, const struct field_error *err
     return trouble_say(t, DEFAULT_SETTING_PREFIX "%s %s", error->field, error->message);
 }
 
-bool default_settings_finish(struct policy_defaults *d, const struct settings *s,
-                             struct trouble *t) {
+static bool read_defaults(const struct json *legacy, const struct settings *s,
+                          struct policy_defaults *ret, struct trouble *t) {
     struct buf text = {.max = SIZE_MAX};
     struct json *document =
-        read_document(d, s, &text, t) ? json_parse_stored(buf_span(&text)) : NULL;
+        read_document(legacy, s, &text, t) ? json_parse_stored(buf_span(&text)) : NULL;
     buf_release(&text);
     if (document == NULL)
         return false;
     struct field_errors errors = {0};
-    const struct policy_defaults legacy = *d;
-    *d = policy_defaults_from_json(document, &errors);
+    *ret = policy_defaults_from_json(document, &errors);
     json_free(document);
-    d->protects |= legacy.protects;
-    if (legacy.objectives.is_legacy_default)
-        d->objectives = legacy.objectives;
     return errors.count == 0 || report_error(s, &errors.items[0], t);
+}
+
+bool default_settings_finish(struct policy_defaults *d, const struct settings *s,
+                             struct trouble *t) {
+    struct json *legacy = read_legacy_document(s);
+    const bool is_valid = read_defaults(legacy, s, d, t);
+    if (is_valid)
+        policy_defaults_add_legacy(d, legacy);
+    json_free(legacy);
+    return is_valid;
 }

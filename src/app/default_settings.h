@@ -5,9 +5,12 @@
 #include "model/policy/defaults.h"
 #include "service/settings.h"
 
-extern const struct setting default_rows[];
-bool default_settings_set(struct policy_defaults *d, const struct setting *setting,
-                          const char *text, struct trouble *t);
-/* Completes `d` once all settings are set, because some are only valid together. The error has its place. */
+/* A row for each inherited setting of model/policy/fields.h. The first call builds the table, which lasts. Main thread. */
+const struct setting *default_rows(void);
+extern const struct setting legacy_default_rows[];
+
+/* For a row of either table. */
+bool default_settings_check(const struct setting *setting, const char *text, struct trouble *t);
+/* Sets `d` once all settings are checked, because some are only valid together. The error has its place. */
 bool default_settings_finish(struct policy_defaults *d, const struct settings *s,
                              struct trouble *t);

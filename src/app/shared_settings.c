@@ -13,12 +13,18 @@
 
 enum { TAG_DIGITS = 8, CERTIFICATE = 0 };
 
+static uint64_t hash_built_in(const struct setting *setting) {
+    return setting->otherwise != NULL ? hash64(span_str(setting->otherwise), 0) : 0;
+}
+
 /* Lists are hashed as sums, because the order of their entries has no meaning. */
 static uint64_t hash_text(const struct config *c, const char *name) {
     const struct settings_row *row = settings_find(c->settings, name);
-    const struct given *g = row != NULL ? settings_next(c->settings, row, NULL) : NULL;
-    if (g == NULL && row != NULL && row->setting->otherwise != NULL)
-        return hash64(span_str(row->setting->otherwise), 0);
+    if (row == NULL)
+        return 0;
+    const struct given *g = settings_next(c->settings, row, NULL);
+    if (g == NULL)
+        return hash_built_in(row->setting);
     uint64_t sum = 0;
     for (; g != NULL; g = settings_next(c->settings, row, g))
         sum += hash64(span_str(g->text), 0);
@@ -61,14 +67,46 @@ static uint64_t hash_alerts_private(const struct config *c) {
 }
 
 static uint64_t hash_protect(const struct config *c) {
-    return c->defaults.protects;
+    return c->defaults.values.protects;
 }
 
+/* Release 0.10 hashes these in this order. */
+static const char *const first_defaults[] = {"default.max_retries",
+                                             "default.retry_rejected",
+                                             "default.backoff.kind",
+                                             "default.backoff.base_seconds",
+                                             "default.backoff.factor",
+                                             "default.backoff.cap_seconds",
+                                             "default.backoff.list_seconds",
+                                             "default.backoff.jitter",
+                                             "default.lease_seconds",
+                                             "default.max_attempt_seconds",
+                                             "default.protect",
+                                             "default.outage_share",
+                                             "default.outage_seconds",
+                                             "default.objectives.finish_seconds",
+                                             "default.objectives.dead_share",
+                                             "default.objectives.dead_per_hour",
+                                             "default.objectives.success_seconds",
+                                             NULL};
+
+static bool is_first_default(const char *name) {
+    for (const char *const *first = first_defaults; *first != NULL; first++)
+        if (strcmp(*first, name) == 0)
+            return true;
+    return false;
+}
+
+/* A later setting counts only if it differs from its built-in value, so that nodes of two releases agree during an upgrade. */
 static uint64_t hash_defaults(const struct config *c) {
     uint64_t hash = 0;
-    for (const struct setting *row = default_rows; row->name != NULL; row++)
-        if (strncmp(row->name, DEFAULT_SETTING_PREFIX, strlen(DEFAULT_SETTING_PREFIX)) == 0)
-            hash = hash64(span_str(row->name), hash + hash_text(c, row->name));
+    for (const char *const *name = first_defaults; *name != NULL; name++)
+        hash = hash64(span_str(*name), hash + hash_text(c, *name));
+    for (const struct setting *row = default_rows(); row->name != NULL; row++) {
+        const uint64_t value = hash_text(c, row->name);
+        if (!is_first_default(row->name) && value != hash_built_in(row))
+            hash += hash64(span_str(row->name), value);
+    }
     return hash;
 }
 

@@ -15,12 +15,11 @@ struct option_spec;
 /* A command: its help, its options and its code. cli/commands/commands.h lists them. */
 struct command {
     const char *name;
-    const char *summary; /* one line */
-    const char *usage;   /* what follows the name */
-    const char *help;    /* further paragraphs, or NULL */
-    const char *const
-        *sections;        /* further ones, for a text too long for one string; ends with NULL */
-    const char *examples; /* lines, each with its newline */
+    const char *summary;               /* one line */
+    const char *usage;                 /* what follows the name */
+    const char *help;                  /* further paragraphs, or NULL */
+    void (*print_details)(void);       /* prints generated help after those; may be NULL */
+    const char *examples;              /* lines, each with its newline */
     const struct option_spec *options; /* beside the common ones, ended by OPTION_END; NULL: none */
     /* The first argument must be one of these, and cli->subcommand is its index. Ends with NULL; NULL: none. */
     const char *const *subcommands;

@@ -114,8 +114,8 @@ void options_print_help(const struct command *c) {
     help_printf("Usage: nixie %s %s\n\n%s.\n", c->name, c->usage, c->summary);
     if (c->help != NULL)
         help_printf("\n%s", c->help);
-    for (const char *const *section = c->sections; section != NULL && *section != NULL; section++)
-        help_printf("\n%s", *section);
+    if (c->print_details != NULL)
+        c->print_details();
     if (c->options != NULL && c->options[0].name != NULL) {
         (void)puts("\nOptions:");
         print_specs(c->options);

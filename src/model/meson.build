@@ -72,6 +72,7 @@ core_sources += files(
   'policy/pubsub_settings.c',
   'policy/push_policy.c',
   'policy/requeue_delay.c',
+  'policy/resolve.c',
   'policy/rules.c',
   'policy/servicebus_settings.c',
   'policy/sqs_settings.c',

@@ -1,6 +1,7 @@
 /* The table of policy fields: its rows are complete, it covers struct policy, and openapi.json agrees with it. */
 #include "check.h"
-#include "model/policy/fields.h"
+#include "model/policy/policy_extensions.h"
+#include "model/policy/resolve.h"
 
 #define OPENAPI SOURCE_ROOT "/src/api/openapi.json"
 
@@ -33,12 +34,12 @@ static void check_rows(const struct policy_field *fields, struct policy_values *
         CHECK(!is_numeric(f) || f->min < f->max);
         CHECK((f->type == POLICY_CHOICE) == (f->choices != NULL));
         CHECK(f->type != POLICY_ARRAY || (f->check && f->expected));
-        CHECK((f->members != NULL) == (f->type == POLICY_OBJECT && !is_extension));
+        CHECK(f->members == objective_fields ||
+              (f->members != NULL) == (f->type == POLICY_OBJECT && !is_extension));
         CHECK(f->storage != POLICY_IN_MEMBERS || f->members);
         CHECK(f->storage != POLICY_AS_INTEGER || f->size == 1 || f->size == 4 || f->size == 8);
-        CHECK(!is_extension || f->check || f->type == POLICY_BOOL || f->type == POLICY_INTEGER ||
-              f->type == POLICY_SHARE || f->type == POLICY_CHOICE ||
-              (f->type == POLICY_TEXT && f->expected));
+        CHECK(!is_extension || f->check || f->type == POLICY_BOOL || is_numeric(f) ||
+              f->type == POLICY_CHOICE || (f->type == POLICY_TEXT && f->expected));
         memset((char *)covered + f->offset, 0xff,
                f->storage == POLICY_AS_SPAN ? sizeof(struct span) : f->size);
         if (f->members)
@@ -82,6 +83,92 @@ static void rows_are_complete_and_cover_every_member(void) {
         CHECK(((const uint8_t *)&all)[i] == 0 || ((const uint8_t *)&covered)[i] != 0);
 }
 
+static void each_setting_has_help_and_a_way_to_be_inherited(void) {
+    struct policy_row row = {0};
+    while (policy_row_next(&row)) {
+        const struct policy_field *f = row.field;
+        const bool is_extension = f->storage == POLICY_AS_EXTENSION;
+        const bool is_covered = row.parent != NULL && row.parent->help != NULL;
+        CHECK(f->members != NULL || (f->help != NULL) != is_covered);
+        CHECK((f->help != NULL) == (f->section != 0));
+        CHECK(f->format == 0 || is_extension);
+        CHECK(!f->is_inherited || (is_extension ? f->effective.size > 0 : f->bit != 0));
+        CHECK(f->effective.size == 0 ||
+              (is_extension && (is_numeric(f) || f->type == POLICY_BOOL)));
+        char path[POLICY_PATH_BYTES];
+        CHECK(strlen(policy_row_path(&row, path)) < POLICY_PATH_BYTES - 1);
+    }
+    CHECK(row.resolved <= RESOLVED_SETTINGS_MAX);
+}
+
+/* -- inheritance and formats ----------------------------------------------------------------- */
+
+static struct json *document_with(const struct policy_row *row, double value) {
+    char number[32], text[160];
+    if (row->field->type == POLICY_BOOL)
+        snprintf(number, sizeof number, "%s", value != 0 ? "true" : "false");
+    else
+        snprintf(number, sizeof number, "%.10g", value);
+    if (row->parent != NULL)
+        snprintf(text, sizeof text, "{\"%s\": {\"%s\": %s}}", row->parent->name, row->field->name,
+                 number);
+    else
+        snprintf(text, sizeof text, "{\"%s\": %s}", row->field->name, number);
+    return json_parse(span_str(text), &(struct json_error){0});
+}
+
+static void check_resolved(const struct policy_row *row, const struct json *own,
+                           const struct policy_defaults *defaults, double value,
+                           enum policy_origin origin) {
+    struct effective_policy p = {.base = policy_default()};
+    effective_policy_reset(&p);
+    policy_resolve(own, defaults, &p);
+    if (policy_resolved_value(&p, row) != value)
+        printf("# %s is %g\n", row->field->name, policy_resolved_value(&p, row));
+    CHECK(policy_resolved_value(&p, row) == value);
+    CHECK_EQ(policy_resolved_origin(&p, row), origin);
+}
+
+/* The extremes also show that the member of the effective policy is large enough. */
+static void the_queue_comes_before_the_server_and_that_before_the_built_in_value(void) {
+    for (struct policy_row row = {0}; policy_row_next(&row);) {
+        const struct policy_field *f = row.field;
+        if (f->effective.size == 0)
+            continue;
+        const double high = f->type == POLICY_BOOL ? 1 : f->max;
+        struct json *own = document_with(&row, f->min), *server = document_with(&row, high);
+        struct field_errors errors = {0};
+        const struct policy_defaults defaults = policy_defaults_from_json(server, &errors);
+        CHECK_EQ(errors.count, 0);
+        check_resolved(&row, NULL, NULL, f->fallback, POLICY_FROM_DEFAULT);
+        check_resolved(&row, NULL, &defaults, f->is_inherited ? high : f->fallback,
+                       f->is_inherited ? POLICY_FROM_SERVER : POLICY_FROM_DEFAULT);
+        check_resolved(&row, own, &defaults, f->min, POLICY_FROM_QUEUE);
+        check_resolved(&row, server, NULL, high, POLICY_FROM_QUEUE);
+        json_free(own);
+        json_free(server);
+    }
+}
+
+static void a_policy_needs_the_format_of_its_newest_member(void) {
+    static const struct {
+        const char *stored;
+        unsigned format;
+    } cases[] = {
+        {"{\"mask\":[],\"protect\":true,\"max_attempt_seconds\":5}", 3},
+        {"{\"outage_share\":0.5}", 7},
+        {"{\"outage_seconds\":60}", 7},
+        {"{\"error_mapping\":{},\"outage_seconds\":60}", 8},
+        {"{\"schedules\":[]}", 8},
+        {"{\"objectives\":{}}", 8},
+        {"{\"objectives\":{\"finish_seconds\":5,\"dead_share\":0}}", 8},
+        {"{\"objectives\":{\"success_seconds\":\"off\"},\"schedules\":[]}", 9},
+        {"{\"objectives\":{\"dead_per_hour\":1}}", 9},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        CHECK_EQ(policy_extensions_format(span_str(cases[i].stored)), cases[i].format);
+}
+
 /* -- openapi.json ---------------------------------------------------------------------------- */
 
 static const struct json *resolve(const struct json *schemas, const struct json *schema) {
@@ -99,6 +186,8 @@ static bool describes(const struct json *schema, const struct policy_field *f) {
         [POLICY_BOOL] = "boolean",    [POLICY_CHOICE] = "string", [POLICY_TEXT] = "string",
         [POLICY_ARRAY] = "array",     [POLICY_OBJECT] = "object", [POLICY_WAITS] = "array",
         [POLICY_REASONS] = "array"};
+    if (json_get(schema, "oneOf") != NULL) /* the other form of an objective is `off` */
+        schema = json_at(json_get(schema, "oneOf"), 0);
     bool is_nullable = f->is_nullable || f->storage == POLICY_AS_EXTENSION;
     if (!schema || !span_equal_str(json_string(json_get(schema, "type")), types[f->type]) ||
         (json_get(schema, "nullable") != NULL) != is_nullable)
@@ -160,6 +249,9 @@ static void openapi_agrees(void) {
 
 int main(void) {
     RUN(rows_are_complete_and_cover_every_member);
+    RUN(each_setting_has_help_and_a_way_to_be_inherited);
+    RUN(the_queue_comes_before_the_server_and_that_before_the_built_in_value);
+    RUN(a_policy_needs_the_format_of_its_newest_member);
     RUN(openapi_agrees);
     return check_done();
 }

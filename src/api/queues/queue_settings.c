@@ -204,7 +204,7 @@ static struct covering_defaults covering_defaults_of(struct call *c) {
 
 /* `{}` and `off` drop a default on purpose. */
 static bool omits_default_objective(const struct effective_policy *p) {
-    const struct objectives *own = &p->objectives, *defaults = &p->defaults->objectives;
+    const struct objectives *own = &p->objectives, *defaults = &p->defaults->values.objectives;
     return defaults->is_legacy_default && objectives_are_set(own) &&
            (objectives_set(defaults) & ~objectives_set(own) & ~(unsigned)own->declined) != 0;
 }

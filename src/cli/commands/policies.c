@@ -210,7 +210,7 @@ const struct command policy_command = {
     .help =
         "The policy applies immediately to all queues and exchanges whose names match the regular\n"
         "expression PATTERN.\n",
-    .sections = policy_settings_help,
+    .print_details = policy_settings_print_help,
     .examples =
         "  nixie policy put dlx '^orders\\.' '{\"dead-letter-exchange\": \"dead\"}' --apply-to queues\n"
         "  nixie policy delete dlx\n",

@@ -1,5 +1,7 @@
 #include "cli/policy/declared.h"
 
+#include "model/policy/resolve.h"
+
 static bool has_only_built_in_values(const struct json *document) {
     struct buf memory = {.max = SIZE_MAX};
     struct policy_texts texts;
@@ -27,7 +29,7 @@ struct json *declared_policy_of(const struct json *queue) {
 struct policy policy_on_server_of(const struct policy *own, const struct json *queue) {
     const struct policy_defaults defaults =
         policy_defaults_from_json(json_get(queue, "server_defaults"), &(struct field_errors){0});
-    return policy_inherit(own, &defaults.policy);
+    return policy_inherit(own, &defaults.values.base);
 }
 
 bool declares_other_members(const struct policy *own, const struct json *queue) {

@@ -1,4 +1,4 @@
-/* The sections of `nixie help policy` that list the settings of a queue. */
+/* The part of `nixie help policy` that lists the settings of a queue. */
 #pragma once
 
-extern const char *const policy_settings_help[];
+void policy_settings_print_help(void);

@@ -3,26 +3,12 @@
 #include "base/guess.h"
 #include "model/policy/fields.h"
 
-#include <stdio.h>
 #include <string.h>
 
-enum { NAME_BYTES_MAX = 128 };
-
-/* The table of fields does not list the members of an extension. */
-static const char *const objectives[] = {"objectives.finish_seconds", "objectives.dead_share",
-                                         "objectives.dead_per_hour", "objectives.success_seconds"};
-
 void setting_names_each(void (*visit)(void *ctx, const char *name), void *ctx) {
-    for (const struct policy_field *f = policy_fields; f->name != NULL; f++) {
-        visit(ctx, f->name);
-        for (const struct policy_field *m = f->members; m != NULL && m->name != NULL; m++) {
-            char name[NAME_BYTES_MAX];
-            (void)snprintf(name, sizeof name, "%s.%s", f->name, m->name);
-            visit(ctx, name);
-        }
-    }
-    for (size_t i = 0; i < sizeof objectives / sizeof *objectives; i++)
-        visit(ctx, objectives[i]);
+    char path[POLICY_PATH_BYTES];
+    for (struct policy_row row = {0}; policy_row_next(&row);)
+        visit(ctx, policy_row_path(&row, path));
 }
 
 static void add_name(void *names, const char *name) {

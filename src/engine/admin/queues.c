@@ -105,8 +105,10 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
     const struct policy_texts *texts = config->texts;
     assert(!config->policy || texts);
     assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
-    if (texts && !log_allows_format(e->log, 3) &&
-        (texts->extensions.n > 0 || alerts_need_format_3(texts->alerts)))
+    if (texts && texts->extensions.n > 0 &&
+        !log_allows_format(e->log, policy_extensions_format(texts->extensions)))
+        return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 3) && alerts_need_format_3(texts->alerts))
         return ERR_OLD_NODE;
     if (texts && !log_allows_format(e->log, 4) && alerts_need_format_4(texts->alerts))
         return ERR_OLD_NODE;
@@ -114,14 +116,9 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
         return ERR_OLD_NODE;
     if (texts && !log_allows_format(e->log, 6) && alerts_need_format_6(texts->alerts))
         return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 7) &&
-        (alerts_need_format_7(texts->alerts) || policy_extensions_need_format_7(texts->extensions)))
+    if (texts && !log_allows_format(e->log, 7) && alerts_need_format_7(texts->alerts))
         return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 8) &&
-        policy_extensions_need_format_8(texts->extensions))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 9) &&
-        (alerts_need_format_9(texts->alerts) || policy_extensions_need_format_9(texts->extensions)))
+    if (texts && !log_allows_format(e->log, 9) && alerts_need_format_9(texts->alerts))
         return ERR_OLD_NODE;
     const enum err err = q ? OK : check_new_queue(e, name);
     if (err != OK)
@@ -233,7 +230,7 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
         return err;
     u->image = q ? queue_image(q) : new_queue(e, now, name, config->policy, config->texts);
     const struct policy defaults =
-        q ? defaults_for_queue(&q->effective) : queue_policy_defaults(&e->st, name)->policy;
+        q ? defaults_for_queue(&q->effective) : queue_policy_defaults(&e->st, name)->values.base;
     if (config->policy)
         u->image.policy = policy_inherit(config->policy, &defaults);
     if (config->protocols)

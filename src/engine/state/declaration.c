@@ -7,6 +7,7 @@
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
+#include "model/policy/resolve.h"
 #include "model/policy/servicebus_settings.h"
 #include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
@@ -99,7 +100,9 @@ const struct policy_defaults *queue_policy_defaults(const struct engine_state *s
 }
 
 static void compile_protection(struct engine_state *st, struct queue *q) {
-    policy_protect_compile(q->extensions, &st->defaults, &q->effective);
+    /* A length limit drops no retry, so those of `protect` would displace healthy messages. */
+    q->effective.ready.omits_retries = q->effective.protects;
+    q->effective.ready.counts_delayed &= !q->effective.protects;
     if (q->suspended > 0) { /* the new policy may resume them */
         q->guard->review_at = REVIEW_AT_ONCE;
         queue_plan_upkeep(st, q);
@@ -138,6 +141,7 @@ struct effective_policy queue_preview_policy(const struct record_queue *r,
     if (pattern || r->amqp.is_declared)
         (void)compile_amqp(&r->amqp, pattern, &p);
     compile_settings(extensions, r->extras, &p);
+    policy_resolve(extensions, NULL, &p);
     return p;
 }
 
@@ -157,9 +161,8 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
     int64_t keep_sent_ms = q->effective.keep_sent_ms;
     const struct ready_limit limit = q->effective.ready;
-    const struct policy_defaults *defaults =
-        queue_policy_defaults(st, span_of(q->name, q->name_bytes));
-    q->effective.defaults = defaults;
+    const struct span name = span_of(q->name, q->name_bytes);
+    q->effective.defaults = queue_policy_defaults(st, name);
     effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
         struct queue_amqp *a = need_amqp(q);
@@ -170,7 +173,9 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     const struct policy inherited = defaults_for_queue(&q->effective);
     q->effective.base = policy_inherit(&q->effective.base, &inherited);
     compile_settings(q->extensions, q->extras, &q->effective);
-    policy_inherit_time_limit(defaults, &q->effective);
+    policy_resolve(q->extensions, &st->defaults, &q->effective);
+    if (span_equal_str(name, ALERTS_QUEUE))
+        policy_use_built_in(&q->effective, &q->effective.attempt_max_ms);
     compile_protection(st, q);
     queue_compile_objectives(st, q);
     st->topology.has_had_archives |= q->effective.archive.is_set;

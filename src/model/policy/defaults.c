@@ -2,70 +2,54 @@
 
 #include "base/json_member.h"
 #include "base/json_merge.h"
+#include "model/policy/fields.h"
 
+#include <assert.h>
+#include <stddef.h>
 #include <string.h>
 
 #define BACKOFF "backoff"
 
-static const struct member {
-    enum policy_member bit;
-    const char *path;
-} members_by_path[] = {
-    {MEMBER_MAX_RETRIES, "max_retries"},
-    {MEMBER_BACKOFF_KIND, BACKOFF ".kind"},
-    {MEMBER_BACKOFF_LIST, BACKOFF ".list_seconds"},
-    {MEMBER_BACKOFF_BASE, BACKOFF ".base_seconds"},
-    {MEMBER_BACKOFF_FACTOR, BACKOFF ".factor"},
-    {MEMBER_BACKOFF_CAP, BACKOFF ".cap_seconds"},
-    {MEMBER_BACKOFF_JITTER, BACKOFF ".jitter"},
-    {MEMBER_LEASE, "lease_seconds"},
-    {0},
-};
+static_assert(offsetof(struct policy_values, policy) == 0, "the offsets apply to struct policy");
+
+/* Advances to the next row that has a bit of enum policy_member. */
+static bool next_member(struct policy_row *row) {
+    while (policy_row_next(row))
+        if (row->field->bit != 0 && row->field->storage == POLICY_AS_INTEGER)
+            return true;
+    return false;
+}
 
 /* -- inheritance ------------------------------------------------------------------------------- */
 
 static unsigned differing_members(const struct policy *a, const struct policy *b) {
-    const struct backoff *x = &a->backoff, *y = &b->backoff;
-    return (a->max_retries != b->max_retries ? MEMBER_MAX_RETRIES : 0U) |
-           (x->kind != y->kind ? MEMBER_BACKOFF_KIND : 0U) |
-           (x->list_count != y->list_count ? MEMBER_BACKOFF_LIST : 0U) |
-           (x->base_ms != y->base_ms ? MEMBER_BACKOFF_BASE : 0U) |
-           (x->factor_milli != y->factor_milli ? MEMBER_BACKOFF_FACTOR : 0U) |
-           (x->cap_ms != y->cap_ms ? MEMBER_BACKOFF_CAP : 0U) |
-           (x->jitter != y->jitter ? MEMBER_BACKOFF_JITTER : 0U) |
-           (a->lease_ms != b->lease_ms ? MEMBER_LEASE : 0U);
+    unsigned members = 0;
+    for (struct policy_row row = {0}; next_member(&row);) {
+        const struct policy_field *f = row.field;
+        if (memcmp((const char *)a + f->offset, (const char *)b + f->offset, f->size) != 0)
+            members |= f->bit;
+    }
+    return members;
 }
 
 static void copy_members(struct policy *to, const struct policy *from, unsigned members) {
-    if (members & MEMBER_MAX_RETRIES)
-        to->max_retries = from->max_retries;
-    if (members & MEMBER_BACKOFF_KIND)
-        to->backoff.kind = from->backoff.kind;
-    if (members & MEMBER_BACKOFF_LIST) {
-        to->backoff.list_count = from->backoff.list_count;
+    for (struct policy_row row = {0}; members != 0 && next_member(&row);) {
+        const struct policy_field *f = row.field;
+        if (members & f->bit)
+            memcpy((char *)to + f->offset, (const char *)from + f->offset, f->size);
+    }
+    if (members & MEMBER_BACKOFF_LIST)
         memcpy(to->backoff.list_seconds, from->backoff.list_seconds,
                sizeof to->backoff.list_seconds);
-    }
-    if (members & MEMBER_BACKOFF_BASE)
-        to->backoff.base_ms = from->backoff.base_ms;
-    if (members & MEMBER_BACKOFF_FACTOR)
-        to->backoff.factor_milli = from->backoff.factor_milli;
-    if (members & MEMBER_BACKOFF_CAP)
-        to->backoff.cap_ms = from->backoff.cap_ms;
-    if (members & MEMBER_BACKOFF_JITTER)
-        to->backoff.jitter = from->backoff.jitter;
-    if (members & MEMBER_LEASE)
-        to->lease_ms = from->lease_ms;
 }
 
 /* The members that have no meaning with a kind of backoff. */
 static unsigned members_foreign_to(enum backoff_kind kind) {
-    static const unsigned foreign[] = {
-        [BACKOFF_EXPONENTIAL] = MEMBER_BACKOFF_LIST,
-        [BACKOFF_FIXED] = MEMBER_BACKOFF_LIST | MEMBER_BACKOFF_FACTOR | MEMBER_BACKOFF_CAP,
-        [BACKOFF_LIST] = MEMBER_BACKOFF_BASE | MEMBER_BACKOFF_FACTOR | MEMBER_BACKOFF_CAP,
-    };
-    return foreign[kind];
+    unsigned members = 0;
+    for (const struct policy_field *f = backoff_fields; f->name != NULL; f++)
+        if (f->backoff_kinds != 0 && !(f->backoff_kinds & 1U << kind))
+            members |= f->bit;
+    return members;
 }
 
 struct policy policy_own(const struct policy *p) {
@@ -93,29 +77,22 @@ struct policy policy_inherit(const struct policy *p, const struct policy *defaul
 
 /* -- documents --------------------------------------------------------------------------------- */
 
-/* The member's name in its object. */
-static const char *name_of(const struct member *m) {
-    return m->bit & MEMBERS_BACKOFF ? m->path + sizeof BACKOFF : m->path;
-}
-
-static const struct json *value_of(const struct member *m, const struct json *document) {
-    return json_get(m->bit & MEMBERS_BACKOFF ? json_get(document, BACKOFF) : document, name_of(m));
-}
-
 unsigned policy_members_of(const char *path) {
-    for (const struct member *m = members_by_path; m->path != NULL; m++)
-        if (strcmp(path, m->path) == 0)
-            return m->bit;
+    char text[POLICY_PATH_BYTES];
+    for (struct policy_row row = {0}; next_member(&row);)
+        if (strcmp(path, policy_row_path(&row, text)) == 0)
+            return row.field->bit;
     return strcmp(path, BACKOFF) == 0 ? MEMBERS_BACKOFF : 0;
 }
 
 unsigned policy_members_after_patch(unsigned declared, const struct json *patch) {
     if (json_is(json_get(patch, BACKOFF), JSON_NULL))
         declared &= ~(unsigned)MEMBERS_BACKOFF;
-    for (const struct member *m = members_by_path; m->path != NULL; m++) {
-        const struct json *value = value_of(m, patch);
+    for (struct policy_row row = {0}; next_member(&row);) {
+        const struct json *value = policy_row_value(&row, patch);
+        const unsigned bit = row.field->bit;
         if (value != NULL)
-            declared = json_is(value, JSON_NULL) ? declared & ~(unsigned)m->bit : declared | m->bit;
+            declared = json_is(value, JSON_NULL) ? declared & ~bit : declared | bit;
     }
     return declared;
 }
@@ -125,8 +102,8 @@ unsigned policy_members_in(const struct json *document) {
 }
 
 static bool is_among(struct span name, unsigned members) {
-    for (const struct member *m = members_by_path; m->path != NULL; m++)
-        if (members & m->bit && span_equal_str(name, name_of(m)))
+    for (struct policy_row row = {0}; next_member(&row);)
+        if (members & row.field->bit && span_equal_str(name, row.field->name))
             return true;
     return false;
 }
@@ -165,9 +142,10 @@ struct json *policy_document_without(const struct json *document, unsigned membe
 
 void policy_members_write(unsigned members, struct json_writer *w) {
     json_begin(w, '[');
-    for (const struct member *m = members_by_path; m->path != NULL; m++)
-        if (members & m->bit)
-            json_put_str(w, m->path);
+    char path[POLICY_PATH_BYTES];
+    for (struct policy_row row = {0}; next_member(&row);)
+        if (members & row.field->bit)
+            json_put_str(w, policy_row_path(&row, path));
     json_end(w, ']');
 }
 
@@ -192,26 +170,4 @@ void policy_defaults_write(const struct policy *defaults, struct json_writer *w)
     if (defaults->declared & MEMBER_LEASE)
         member_put_number(w, "lease_seconds", (uint64_t)defaults->lease_ms / 1000);
     json_end(w, '}');
-}
-
-struct policy_defaults policy_defaults_from_json(const struct json *document,
-                                                 struct field_errors *errors) {
-    struct buf memory = {.max = SIZE_MAX};
-    struct policy_texts texts;
-    const struct policy policy = policy_from_json(document, errors, &memory, &texts);
-    buf_release(&memory);
-    if (errors->count > 0)
-        return (struct policy_defaults){0};
-    const struct json *share = json_get(document, "outage_share");
-    return (struct policy_defaults){
-        .policy = policy,
-        .has_protect = json_is(json_get(document, "protect"), JSON_BOOL),
-        .protects = member_is_true(document, "protect"),
-        .has_retry_rejected = json_is(json_get(document, "retry_rejected"), JSON_BOOL),
-        .retries_rejected = member_is_true(document, "retry_rejected"),
-        .outage_share_ppm = share != NULL ? (uint32_t)(json_number(share) * 1e6 + 0.5) : 0,
-        .outage_ms = member_integer(document, "outage_seconds", 0) * 1000,
-        .attempt_max_ms = member_integer(document, "max_attempt_seconds", 0) * 1000,
-        .objectives = objectives_read(json_get(document, "objectives")),
-    };
 }

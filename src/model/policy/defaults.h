@@ -2,10 +2,10 @@
  * else, so a policy knows which of its values were declared. Pure functions; any thread. */
 #pragma once
 
-#include "model/policy/objectives.h"
-#include "model/policy/policy.h"
+#include "model/policy/effective_policy.h"
 
-/* The members of struct policy that can have a default, as bits of its `declared` and `inherited`. */
+/* The members of struct policy that can have a default, as bits of its `declared` and `inherited`. The queue record always has a value for
+ * these, so only a bit can tell whether it was declared. An extension needs no bit, because it is absent otherwise. */
 enum policy_member {
     MEMBER_MAX_RETRIES = 1,
     MEMBER_BACKOFF_KIND = 2,
@@ -21,17 +21,9 @@ enum policy_member {
 
 /* Zeros are a server without defaults. */
 struct policy_defaults {
-    struct policy policy;       /* its `declared` members are the defaults */
-    bool has_protect, protects; /* the older setting `protect` sets only the second */
-    bool has_retry_rejected, retries_rejected;
-    uint32_t outage_share_ppm;         /* 0 = none */
-    int64_t outage_ms, attempt_max_ms; /* the same */
-    struct objectives objectives;
+    /* The defaults are the `declared` members of its `base`, and the settings of resolve.h that have an origin. */
+    struct effective_policy values;
 };
-
-/* Reads a policy document, and adds its errors. Members that cannot have a default are ignored. */
-struct policy_defaults policy_defaults_from_json(const struct json *document,
-                                                 struct field_errors *errors);
 
 /* Makes the current values of these members the queue's own. Call it after changing a member of a queue's policy. */
 static inline void policy_declare(struct policy *p, unsigned members) {

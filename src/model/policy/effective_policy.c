@@ -9,7 +9,7 @@ void effective_policy_reset(struct effective_policy *p) {
                                    .ttl_max_ms = -1,
                                    .returns_max = -1,
                                    .idle_expiry_ms = -1,
-                                   .keep_sent_ms = KEEP_SENT_MS_DEFAULT};
+                                   .keep_sent_ms = KEEP_SENT_SECONDS_DEFAULT * INT64_C(1000)};
 }
 
 void effective_policy_expire_if_empty(struct effective_policy *p, int64_t idle_ms,

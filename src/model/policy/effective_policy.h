@@ -21,7 +21,8 @@ struct policy_defaults;
 #define OUTAGE_SECONDS_DEFAULT 3600
 #define OUTAGE_SECONDS_MAX (7 * 86400)
 #define OUTAGE_SHARE_PPM_DEFAULT 500000
-#define KEEP_SENT_MS_DEFAULT (INT64_C(7) * 86400 * 1000)
+#define KEEP_SENT_SECONDS_DEFAULT (7 * 86400)
+#define RESOLVED_SETTINGS_MAX 32 /* rows of fields.c with an `effective` member */
 
 /* The fate of a new message that would exceed a ready_limit. */
 enum ready_overflow {
@@ -63,7 +64,8 @@ enum policy_origin {
     POLICY_FROM_PUBSUB,
     POLICY_FROM_AMQP,
     POLICY_FROM_PATTERN,
-    POLICY_FROM_SERVER
+    POLICY_FROM_SERVER,
+    POLICY_FROM_LEGACY_SETTING /* the server's `protect` or `objectives-default` */
 };
 
 enum compiled_setting {
@@ -142,6 +144,7 @@ struct effective_policy {
         int32_t message_bytes_max, wait_s;
         bool is_never_hidden; /* VisibilityTimeout is 0 */
     } sqs;
+    uint8_t resolved_origins[RESOLVED_SETTINGS_MAX]; /* enum policy_origin; see resolve.h */
     /* Only for model/policy/policy_report.h: */
     uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
     uint16_t implied;                /* a bit for each setting that follows from the queue's type */

@@ -6,7 +6,7 @@
 
 /* The `defaults` of policy_inherit for a queue whose sources have been compiled. */
 static inline struct policy defaults_for_queue(const struct effective_policy *p) {
-    struct policy defaults = p->defaults->policy;
+    struct policy defaults = p->defaults->values.base;
     const bool is_declared = !(p->implied & 1U << COMPILED_RETURNS) || p->requeue_delay.kinds != 0;
     if (defaults.declared & MEMBER_MAX_RETRIES && is_declared &&
         p->returns_max >= defaults.max_retries)

@@ -48,7 +48,5 @@ static inline bool objective_replaces_rules(const struct objectives *o, enum obj
 }
 
 void objectives_check(const struct json *value, struct field_errors *errors);
-/* `value` has passed that check, or is NULL. */
-struct objectives objectives_read(const struct json *value);
-/* The objectives of a queue whose member `objectives` is `own`, as for objectives_read. */
-struct objectives objectives_inherit(const struct json *own, const struct objectives *defaults);
+/* True for the value with which a queue declines a default. */
+bool objective_is_off(const struct json *value);

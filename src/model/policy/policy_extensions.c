@@ -2,7 +2,6 @@
 
 #include "base/json_member.h"
 #include "base/limits.h"
-#include "model/policy/defaults.h"
 #include "model/policy/effective_policy.h"
 #include "model/policy/fields.h"
 
@@ -31,11 +30,9 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
         p->origins[COMPILED_DISCARDS] = POLICY_FROM_QUEUE;
         return;
     }
-    p->keep_sent_ms = member_integer(members, "keep_sent_seconds", p->keep_sent_ms / 1000) * 1000;
     for (enum queue_role role = QUEUE_ROLE_WORK; QUEUE_ROLE_NAMES[role]; role++)
         if (span_equal_str(member_text(members, "role"), QUEUE_ROLE_NAMES[role]))
             p->role = role;
-    p->attempt_max_ms = member_integer(members, "max_attempt_seconds", 0) * 1000;
     p->rewinds = member_is_true(members, "rewind") && p->base.order == ORDER_BATCH;
     if (policy_extension(members, "error_queue") != NULL) {
         p->is_error_queue = member_is_true(members, "error_queue");
@@ -48,49 +45,6 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     p->dead_topic = (struct dead_topic){.is_set = true, .is_own = true, .name = topic};
     p->origins[COMPILED_DEAD_TOPIC] = POLICY_FROM_QUEUE;
     p->origins[COMPILED_DEAD_KEY] = p->origins[COMPILED_DEAD_WAIT] = POLICY_FROM_DEFAULT;
-}
-
-static bool flag_of(const struct json *members, const char *name, bool otherwise) {
-    return policy_extension(members, name) != NULL ? member_is_true(members, name) : otherwise;
-}
-
-/* The share of failing messages whose attempts together reach the breaker's share. */
-static uint32_t share_of_breaker(const struct effective_policy *p) {
-    const uint64_t limit = MIN(p->base.max_retries, effective_delivery_limit(p, false));
-    const double share = p->base.breaker.share_ppm / 1e6, attempts = (double)MIN(limit, 10);
-    return (uint32_t)MAX(1e6 * share / (attempts * (1 - share) + share) + 0.5, 1000);
-}
-
-void policy_protect_compile(const struct json *members, const struct policy_defaults *defaults,
-                            struct effective_policy *p) {
-    const bool is_dlq = effective_is_dlq(p);
-    p->protects = flag_of(members, "protect", defaults->protects && !is_dlq);
-    p->retries_rejected =
-        flag_of(members, "retry_rejected",
-                defaults->has_retry_rejected && !is_dlq ? defaults->retries_rejected : p->protects);
-    /* A length limit drops no retry, so those of `protect` would displace healthy messages. */
-    p->ready.omits_retries = p->protects;
-    p->ready.counts_delayed &= !p->protects;
-    const int64_t outage_s =
-        defaults->outage_ms != 0 ? defaults->outage_ms / 1000 : OUTAGE_SECONDS_DEFAULT;
-    p->outage_ms = member_integer(members, "outage_seconds", outage_s) * 1000;
-    const struct json *share = policy_extension(members, "outage_share");
-    if (share != NULL)
-        p->outage_share_ppm = (uint32_t)(json_number(share) * 1e6 + 0.5);
-    else if (p->base.breaker.is_on && !p->protects)
-        p->outage_share_ppm = share_of_breaker(p);
-    else if (defaults->outage_share_ppm != 0)
-        p->outage_share_ppm = defaults->outage_share_ppm;
-    else
-        p->outage_share_ppm = OUTAGE_SHARE_PPM_DEFAULT;
-}
-
-void policy_inherit_time_limit(const struct policy_defaults *defaults, struct effective_policy *p) {
-    if (defaults->attempt_max_ms == 0 || p->attempt_max_ms != 0 || p->ack_timeout_ms != 0 ||
-        p->is_push)
-        return;
-    const int64_t own_lease_ms = p->base.declared & MEMBER_LEASE ? p->base.lease_ms : 0;
-    p->attempt_max_ms = MAX(defaults->attempt_max_ms, own_lease_ms);
 }
 
 /* The first extension at or after `f`, or NULL. */
@@ -112,7 +66,7 @@ static void check_extension(const struct fields *policy, const struct policy_fie
         if (!is_integer || json_number(v) < x->min || json_number(v) > x->max)
             field_error_add(errors, "", x->name, is_integer ? "out_of_range" : "wrong_type",
                             "must be an integer from %.0f to %.0f", x->min, x->max);
-    } else if (x->type == POLICY_SHARE) {
+    } else if (x->type == POLICY_SHARE || x->type == POLICY_NUMBER) {
         (void)field_number(policy, x->name, x->min, x->max, 0);
     } else if (x->type == POLICY_TEXT) {
         struct span text = json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
@@ -175,28 +129,12 @@ struct span policy_extensions_inherit_mask(struct span stored, const struct json
     return buf_span(storage);
 }
 
-bool policy_extensions_need_format_7(struct span stored) {
+unsigned policy_extensions_format(struct span stored) {
     struct json *members = json_parse_stored(stored);
-    const bool does =
-        json_get(members, "outage_share") != NULL || json_get(members, "outage_seconds") != NULL;
+    unsigned format = 3;
+    for (struct policy_row row = {0}; policy_row_next(&row);)
+        if (policy_row_value(&row, members) != NULL)
+            format = MAX(format, row.field->format);
     json_free(members);
-    return does;
-}
-
-bool policy_extensions_need_format_8(struct span stored) {
-    struct json *members = json_parse_stored(stored);
-    const bool does = json_get(members, "objectives") != NULL ||
-                      json_get(members, "schedules") != NULL ||
-                      json_get(members, "error_mapping") != NULL;
-    json_free(members);
-    return does;
-}
-
-bool policy_extensions_need_format_9(struct span stored) {
-    struct json *members = json_parse_stored(stored);
-    const struct json *objectives = json_get(members, "objectives");
-    const bool does = json_get(objectives, "success_seconds") != NULL ||
-                      json_get(objectives, "dead_per_hour") != NULL;
-    json_free(members);
-    return does;
+    return format;
 }

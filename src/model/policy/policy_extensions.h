@@ -6,7 +6,6 @@
 #include "model/fields.h"
 
 struct effective_policy;
-struct policy_defaults;
 
 /* Validates the extensions of a policy object and appends their stored form, if any is set. */
 void policy_extensions_read(const struct fields *policy, struct buf *out);
@@ -28,17 +27,8 @@ bool policy_expires_moved(const struct json *members);
 struct span policy_dead_letter_topic(const struct json *members);
 /* The same for `forward_to`. */
 struct span policy_forward_to(const struct json *members);
-/* Applies `dead_letter_topic`, `forward_to`, `keep_sent_seconds` and `rewind`, which take precedence over other sources. */
+/* Applies those that resolve.h does not, such as `dead_letter_topic` and `forward_to`. They take precedence over other sources. */
 void policy_extensions_compile(const struct json *members, struct effective_policy *p);
-/* Applies `protect`, and `retry_rejected`, whose default it sets. */
-void policy_protect_compile(const struct json *members, const struct policy_defaults *defaults,
-                            struct effective_policy *p);
-/* Applies the default of `max_attempt_seconds`, after all other sources. A consumer timeout or a webhook's own timeout comes first, and a
- * declared lease is never cut short. */
-void policy_inherit_time_limit(const struct policy_defaults *defaults, struct effective_policy *p);
 
-/* True for members that a cluster node of release 0.6 would ignore. */
-bool policy_extensions_need_format_7(struct span stored);
-/* The same for release 0.7. */
-bool policy_extensions_need_format_8(struct span stored);
-bool policy_extensions_need_format_9(struct span stored);
+/* The first record format that has all of these members. `stored` is not empty. */
+unsigned policy_extensions_format(struct span stored);

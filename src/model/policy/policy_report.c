@@ -1,10 +1,11 @@
 #include "model/policy/policy_report.h"
 
-#include "model/policy/defaults.h"
 #include "model/policy/pubsub_settings.h"
+#include "model/policy/resolve.h"
 #include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -40,7 +41,7 @@ struct report {
     void (*f)(void *ctx, const struct reported_setting *s);
     void *ctx;
     struct json *own, *defaults;
-    bool is_sqs, is_pubsub;
+    bool is_sqs, is_pubsub, lists_all;
     struct buf value; /* of the next setting */
 };
 
@@ -167,54 +168,55 @@ static void report_flag(struct report *r, const char *name, enum compiled_settin
     report_compiled(r, name, setting);
 }
 
-/* Reports r->value for a member that the queue's own policy may omit. */
-static void report_omitted(struct report *r, const char *name, bool is_inherited) {
-    if (json_get(r->own, name) != NULL)
-        buf_clear(&r->value);
-    else if (is_inherited)
-        report_inherited(r, name, name);
-    else
-        emit(r, (struct reported_setting){.name = name});
-}
+#define IS_MEMBER(f, member) ((f)->effective.offset == offsetof(struct effective_policy, member))
 
-static void report_omitted_flag(struct report *r, const char *name, bool is_on, bool is_inherited) {
-    if (!is_on && !is_inherited)
-        return;
-    buf_add_str(&r->value, is_on ? "true" : "false");
-    report_omitted(r, name, is_inherited);
-}
-
-static void report_omitted_number(struct report *r, const char *name, double value,
-                                  bool is_inherited) {
-    buf_printf(&r->value, "%.9g", value);
-    report_omitted(r, name, is_inherited);
-}
-
-static void report_protection(struct report *r, const struct policy_defaults *d) {
+/* For a resolved setting that the queue does not declare. */
+static bool is_listed(const struct report *r, const struct policy_row *row) {
     const struct effective_policy *e = r->from->effective;
-    const bool inherits = !effective_is_dlq(e);
-    report_omitted_flag(r, "protect", e->protects, inherits && d->has_protect);
-    report_omitted_flag(r, "retry_rejected", e->retries_rejected,
-                        inherits && d->has_retry_rejected);
-    if (e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker)) {
-        report_omitted_number(r, "outage_share", e->outage_share_ppm / 1e6,
-                              e->protects && d->outage_share_ppm != 0);
-        report_omitted_number(r, "outage_seconds", (double)e->outage_ms / 1000, d->outage_ms != 0);
-    }
+    const struct policy_field *f = row->field;
+    const bool is_inherited = policy_resolved_origin(e, row) != POLICY_FROM_DEFAULT;
+    if (r->lists_all)
+        return is_inherited || f->type == POLICY_BOOL || f->fallback != 0;
+    if (IS_MEMBER(f, outage_share_ppm) || IS_MEMBER(f, outage_ms))
+        return e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker);
+    return is_inherited || policy_resolved_value(e, row) != f->fallback;
 }
 
-static void report_inherited_objectives(struct report *r, const struct objectives *o) {
-    const bool is_named = !o->is_legacy_default;
-    if (o->inherited & OBJECTIVE_FINISH)
-        report_omitted_number(r, "objectives.finish_seconds", (double)o->finish_ms / 1000,
-                              is_named);
-    if (o->inherited & OBJECTIVE_SUCCESS)
-        report_omitted_number(r, "objectives.success_seconds", (double)o->success_ms / 1000,
-                              is_named);
-    if (o->inherited & OBJECTIVE_DEAD_SHARE)
-        report_omitted_number(r, "objectives.dead_share", o->dead_share, is_named);
-    if (o->inherited & OBJECTIVE_DEAD_PER_HOUR)
-        report_omitted_number(r, "objectives.dead_per_hour", o->dead_per_hour, is_named);
+static void report_resolved(struct report *r, const struct policy_row *row) {
+    const enum policy_origin origin = policy_resolved_origin(r->from->effective, row);
+    if (origin == POLICY_FROM_QUEUE || !is_listed(r, row))
+        return;
+    const double value = policy_resolved_value(r->from->effective, row);
+    if (row->field->type == POLICY_BOOL)
+        buf_add_str(&r->value, value != 0 ? "true" : "false");
+    else
+        buf_printf(&r->value, "%.9g", value);
+    char path[POLICY_PATH_BYTES];
+    struct reported_setting s = {.name = policy_row_path(row, path)};
+    if (origin == POLICY_FROM_SERVER) {
+        report_inherited(r, path, path);
+        return;
+    }
+    /* The released list calls the value of a legacy setting a default. */
+    if (origin == POLICY_FROM_LEGACY_SETTING && r->lists_all) {
+        s.origin = POLICY_FROM_SERVER;
+        s.source = span_str(row->parent != NULL ? "objectives-default" : "protect");
+    }
+    emit(r, s);
+}
+
+/* The released list has these two before the others, which are in the order of the table. */
+static bool comes_first(const struct policy_field *f) {
+    return IS_MEMBER(f, attempt_max_ms) || IS_MEMBER(f, protects);
+}
+
+static void report_all_resolved(struct report *r) {
+    for (struct policy_row row = {0}; policy_row_next(&row);)
+        if (comes_first(row.field))
+            report_resolved(r, &row);
+    for (struct policy_row row = {0}; policy_row_next(&row);)
+        if (row.field->effective.size > 0 && !comes_first(row.field))
+            report_resolved(r, &row);
 }
 
 static void report_all_compiled(struct report *r) {
@@ -253,7 +255,7 @@ static void report_all_compiled(struct report *r) {
         report_flag(r, "error_queue", COMPILED_ERROR_QUEUE, e->is_error_queue);
 }
 
-void policy_report(const struct policy_sources *from,
+void policy_report(const struct policy_sources *from, bool lists_all,
                    void (*f)(void *ctx, const struct reported_setting *s), void *ctx) {
     const struct effective_policy *e = from->effective;
     const struct policy defaults = policy_default();
@@ -261,6 +263,7 @@ void policy_report(const struct policy_sources *from,
     struct report r = {.from = from,
                        .f = f,
                        .ctx = ctx,
+                       .lists_all = lists_all,
                        .own = policy_tree(from->policy, *from->texts),
                        .defaults = policy_tree(&defaults, no_texts),
                        .is_sqs = protocol_settings_has(from->protocols, &sqs_schema),
@@ -277,10 +280,7 @@ void policy_report(const struct policy_sources *from,
             report_field(&r, name, name);
     }
     report_inherited_backoff(&r);
-    if (e->attempt_max_ms != 0)
-        report_omitted_number(&r, "max_attempt_seconds", (double)e->attempt_max_ms / 1000, true);
-    report_protection(&r, e->defaults != NULL ? e->defaults : &(struct policy_defaults){0});
-    report_inherited_objectives(&r, &e->objectives);
+    report_all_resolved(&r);
     report_all_compiled(&r);
     buf_release(&r.value);
     json_free(r.own);
@@ -300,7 +300,7 @@ static void describe(void *ctx, const struct reported_setting *s) {
 }
 
 void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out) {
-    policy_report(from, describe, &(struct description){name, out});
+    policy_report(from, false, describe, &(struct description){name, out});
 }
 
 static void add_value(const char *prefix, const struct json *v, struct buf *out) {

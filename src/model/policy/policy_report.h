@@ -20,8 +20,9 @@ struct reported_setting {
 };
 
 const char *policy_origin_name(enum policy_origin origin);
-/* Calls f for every setting. The spans live for the call. */
-void policy_report(const struct policy_sources *from,
+/* Calls f for each setting. Only `lists_all` includes the extensions that the queue omits and that are off, have their built-in value or
+ * have no effect. The spans live for the call. */
+void policy_report(const struct policy_sources *from, bool lists_all,
                    void (*f)(void *ctx, const struct reported_setting *s), void *ctx);
 /* Appends a phrase such as " (from SQS RedrivePolicy)", unless the setting comes from the
  * queue's own policy or the defaults. */
