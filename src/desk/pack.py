@@ -15,9 +15,13 @@ import subprocess
 import sys
 import tempfile
 
-TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml"}
+TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
+         ".svg": "image/svg+xml", ".txt": "text/plain; charset=utf-8"}
 PAGE = "index.html"
-OPTIONS = ["--bundle", "--minify", "--target=es2022", "--external:*.svg", "--log-level=warning",
+# To keep the page small, React's license notices are a separate file, and its code for DevTools and Windows Store apps is omitted.
+OPTIONS = ["--bundle", "--minify", "--target=es2022", "--external:*.svg", "--log-level=warning", "--charset=utf8",
+           "--legal-comments=external", "--banner:js=/*! Licenses: main.js.LEGAL.txt */",
+           "--define:__REACT_DEVTOOLS_GLOBAL_HOOK__=undefined", "--define:MSApp=undefined",
            "--jsx-factory=createElement", "--jsx-fragment=Fragment", '--define:process.env.NODE_ENV="production"']
 SEARCH_PATH = [*filter(None, ["/usr/share/nodejs", *os.environ.get("NODE_PATH", "").split(os.pathsep)])]
 REACT_VERSION_MIN = 18
@@ -40,7 +44,7 @@ def bundle(esbuild: str, entry: pathlib.Path) -> tuple[dict[str, bytes], list[st
         out, meta = pathlib.Path(folder, "out"), pathlib.Path(folder, "meta.json")
         subprocess.run([esbuild, entry, *OPTIONS, f"--inject:{entry.with_name('jsx.ts')}", f"--outdir={out}", f"--metafile={meta}"],
                        check=True, env={**os.environ, "NODE_PATH": os.pathsep.join(SEARCH_PATH)})
-        files = {path.name: path.read_bytes() for path in [*static, *sorted(out.iterdir())]}
+        files = {path.name: path.read_bytes() for path in [*static, *sorted(out.iterdir())] if path.stat().st_size > 0}
         return files, [*map(str, static), *json.loads(meta.read_bytes())["inputs"]]
 
 

@@ -128,7 +128,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
   );
 }
 
-export const RateInput = ({ help }: { help: string | false }) => (
+export const RateInput = (props: { help?: string | false; defaultValue?: number | string }) => (
   <Input
     name="rate"
     label="Messages per second"
@@ -137,7 +137,7 @@ export const RateInput = ({ help }: { help: string | false }) => (
     step="any"
     defaultValue={RATE}
     placeholder="Unlimited"
-    help={help}
+    {...props}
   />
 );
 

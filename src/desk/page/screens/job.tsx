@@ -6,7 +6,7 @@ import { Card, Fact, Facts, Notice, PageHeader, QueueLink, Stat, Stats, Time } f
 import { CauseTitle, REASONS } from '../components/causes';
 import { Meter } from '../components/charts';
 import { Actions, Dialog, type Action } from '../components/dialog';
-import { AuditFields, Choice, Input, type Values } from '../components/forms';
+import { AuditFields, Choice, type Values } from '../components/forms';
 import {
   JobBadge,
   Warnings,
@@ -22,7 +22,7 @@ import {
 } from '../components/jobs';
 import { defineScreen, type Loaded } from '../components/screen';
 import { RecallDialog } from '../dialogs/recall';
-import { RedriveDialog } from '../dialogs/redrive';
+import { RateInput, RedriveDialog } from '../dialogs/redrive';
 import { term } from '../lib/filter';
 import { count, duration, number, percent, sum, withPeriod } from '../lib/format';
 import { REFRESH_MS } from '../state/resource';
@@ -113,15 +113,7 @@ function ResumeDialog({ job, pausedQueue }: Data) {
 
 const RateDialog = ({ job }: { job: Job }) => (
   <Dialog title="Change the rate" confirm="Save" submit={({ rate, reason }) => change(job, { rate: Number(rate) || null, reason })}>
-    <Input
-      name="rate"
-      label="Messages per second"
-      type="number"
-      min={0.001}
-      step="any"
-      placeholder="Unlimited"
-      defaultValue={job.rate ?? ''}
-    />
+    <RateInput defaultValue={job.rate ?? ''} />
     <AuditFields />
   </Dialog>
 );
