@@ -247,6 +247,28 @@ function PayloadCard({ message, queue, payload, tree }: Data) {
   );
 }
 
+const RESULT_OMISSIONS: Record<NonNullable<Message['result_omitted']>, string> = {
+  too_large: 'The result was too large to be stored.',
+  disk_full: 'The result was not stored, because the disk was full.',
+  lost: 'The result was lost to a damaged or full disk.',
+  masked: "The result is hidden by the queue's mask.",
+};
+
+function ResultCard({ result, result_omitted }: Message) {
+  if (result_omitted)
+    return (
+      <Card title="Result">
+        <Notice tone={result_omitted === 'masked' ? 'info' : 'warn'}>{RESULT_OMISSIONS[result_omitted]}</Notice>
+      </Card>
+    );
+  if (result == null) return null;
+  return (
+    <Card title="Result" aside={result && <CopyButton text={result} />}>
+      {result ? <Code text={result} /> : <Empty>The worker reported an empty result.</Empty>}
+    </Card>
+  );
+}
+
 function Headers({ tree }: Data) {
   const text = (node: Data['tree']) => unquote(node?.source ?? '');
   const typed = member(tree, 'header_list')?.children?.map((header) => ['name', 'value', 'type'].map((name) => text(member(header, name))));
@@ -308,6 +330,7 @@ function View(data: Data) {
       <div className="columns">
         <div>
           <PayloadCard {...data} />
+          <ResultCard {...message} />
           <Properties message={message} />
           <Headers {...data} />
         </div>
