@@ -3,6 +3,7 @@ import type { components, paths } from './schema';
 
 export type Schema = components['schemas'];
 export type Attempt = Schema['Attempt'];
+export type EffectiveSetting = Schema['EffectiveSetting'];
 export type Group = Schema['Group'];
 export type Job = Schema['Job'];
 export type ListedQueue = Schema['ListedQueue'];

@@ -40,9 +40,17 @@ export const TextArea = ({ label, help, ...input }: Labelled & ComponentProps<'t
   </Field>
 );
 
-export const Select = ({ label, help, options, ...input }: Labelled & ComponentProps<'select'> & { options: string[] }) => (
+/** `placeholder` labels a first option whose value is empty. */
+export const Select = ({
+  label,
+  help,
+  options,
+  placeholder,
+  ...input
+}: Labelled & ComponentProps<'select'> & { options: string[]; placeholder?: string }) => (
   <Field name={input.name} label={label} help={help}>
     <select id={input.name} {...input}>
+      {placeholder && <option value="">{placeholder}</option>}
       {options.map((option) => (
         <option key={option}>{option}</option>
       ))}

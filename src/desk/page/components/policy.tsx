@@ -1,6 +1,6 @@
 // Shows a queue's effective settings, as the server reports them.
 import { get, optional } from '../api/client';
-import type { Schema } from '../api/types';
+import type { EffectiveSetting, Schema } from '../api/types';
 import { bytes, count, duration, number, percent, plain, sum } from '../lib/format';
 import { href } from '../state/route';
 import { Card, Fact, Facts } from './basics';
@@ -18,7 +18,7 @@ type Settings = Schema['Policy'] & {
 const BINDINGS_MAX = 10;
 const WAITS_MAX = 5;
 const ORIGINS = {
-  default: 'default',
+  default: 'built-in',
   queue: 'queue policy',
   sqs: 'SQS attribute',
   pubsub: 'Pub/Sub',
@@ -48,15 +48,36 @@ function describeLimit(messages: number | null | undefined, size: number | null 
 /** Resolves a name that is relative to the queue's virtual host. */
 const inVhostOf = (queue: string, name: string) => (/^\/\/.[^/]*\//.exec(queue)?.[0] ?? '') + name;
 
+/** `allSettings` also has the settings that are off, or have no effect now. */
 export async function loadPolicy(queue: string) {
-  const effective = await get('/queues/{queue}/effective', { queue });
+  const [effective, { settings: allSettings }] = await Promise.all([
+    get('/queues/{queue}/effective', { queue }),
+    get('/queues/{queue}/effective', { queue, all: true }),
+  ]);
   const settings = Object.fromEntries(effective.settings.map(({ name, value }) => [name, value])) as Settings;
   if (!settings.dead_letter_topic) settings.dead_topic &&= inVhostOf(queue, settings.dead_topic);
   const bindings = settings.dead_topic
     ? await optional(get('/topics/{key}/subscriptions', { key: settings.dead_topic, limit: BINDINGS_MAX }))
     : null;
-  return { effective, settings, bindings };
+  return { effective, settings, allSettings, bindings };
 }
+
+/** For example, "server setting default.protect". */
+export const describeOrigin = ({ name, origin, source }: EffectiveSetting) =>
+  source && source !== name ? `${ORIGINS[origin]} ${source}` : ORIGINS[origin];
+
+export const SettingList = ({ settings }: { settings: EffectiveSetting[] }) => (
+  <>
+    {settings.map((setting, index) => (
+      <p key={index}>
+        <code>
+          {setting.name} = {plain(setting.value)}
+        </code>{' '}
+        <small>{describeOrigin(setting)}</small>
+      </p>
+    ))}
+  </>
+);
 
 function describeWaits(waits: number[]) {
   const immediate = waits.findIndex((wait) => wait > 0);
@@ -110,13 +131,13 @@ type ServerReceiver = NonNullable<Schema['Queue']['server_receivers']>[number];
 const describeReceiver = ({ setting, kinds }: ServerReceiver) =>
   `The server's ${setting === 'alerts-default' ? 'default' : setting} (${kinds.join(', ')})`;
 
-export function PolicyCard({ effective, settings, receivers, isProtected }: Props & { receivers: ServerReceiver[]; isProtected: boolean }) {
+export function PolicyCard(props: Props & { receivers: ServerReceiver[]; isProtected: boolean }) {
+  const { effective, settings, allSettings, receivers, isProtected } = props;
   const { breaker, retention, ttl_seconds, outage_share, outage_seconds } = settings;
   const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];
   const attempts = settings.max_attempts === null ? 'No limit' : `Up to ${count(settings.max_attempts, 'attempt')}`;
   const timeLimit = effective.settings.find(({ name }) => name === 'max_attempt_seconds')?.value;
-  const configured = effective.settings.filter(({ origin }) => origin !== 'default');
   return (
     <Card title="Settings in effect">
       <Facts>
@@ -167,21 +188,11 @@ export function PolicyCard({ effective, settings, receivers, isProtected }: Prop
           {[settings.alerts?.map(({ kind }) => kind).join(', '), ...receivers.map(describeReceiver)].filter(Boolean).join('; ') || 'None'}
         </Fact>
       </Facts>
-      {configured.length > 0 && (
-        <details>
-          <summary>Origin of each setting</summary>
-          {configured.map(({ name, value, origin, source }) => (
-            <p key={name}>
-              <code>
-                {name} = {plain(value)}
-              </code>{' '}
-              <small>
-                {ORIGINS[origin]} {source !== name && source}
-              </small>
-            </p>
-          ))}
-        </details>
-      )}
+      <details>
+        <summary>Origin of each setting</summary>
+        <SettingList settings={allSettings.filter(({ origin }) => origin !== 'default')} />
+        <SettingList settings={allSettings.filter(({ origin }) => origin === 'default')} />
+      </details>
     </Card>
   );
 }

@@ -1,22 +1,24 @@
-// Edits a queue's policy. The form and the JSON editor change one draft, and only its difference from the original is sent.
+// Edits a queue's own settings. The form and the JSON editor change one draft, and only its difference from the original is sent.
 import { useState } from 'react';
 import { request } from '../api/client';
-import type { Queue, Schema } from '../api/types';
+import type { EffectiveSetting, Queue, Schema } from '../api/types';
 import { Notice } from '../components/basics';
 import { Diff } from '../components/code';
 import { Dialog, statusText } from '../components/dialog';
 import { AuditFields, Choice, Input, Select, TextArea, splitList, type Values } from '../components/forms';
-import { count, duration } from '../lib/format';
-import { isObject, mergePatch, objectError, type JsonObject } from '../lib/json';
+import { SettingList, describeOrigin } from '../components/policy';
+import { capitalize, count, duration } from '../lib/format';
+import { mergePatch, objectError, type JsonObject } from '../lib/json';
+import { effectiveAt, ownSettings, valueAt, withValue } from '../lib/settings';
 import { useResource } from '../state/resource';
 import { useQuery } from '../state/route';
 
 interface Setting {
   path: keyof Schema['Policy'] | `${keyof Schema['Policy']}.${string}`;
   label: string;
-  /** Defaults to a number. An array lists the options; a `switch` turns a whole object on or off. */
+  /** Defaults to a number. An array lists the options; a `switch` turns a whole object on. */
   type?: 'text' | 'list' | 'boolean' | 'switch' | string[];
-  /** The meaning of an empty field. */
+  /** What it means if the server reports no value. Defaults to "None", or "Off". */
   unset?: string;
   /** Clearing this field removes the object that contains it. */
   isEssential?: boolean;
@@ -29,11 +31,11 @@ const SECTIONS: Record<string, Setting[]> = {
     { path: 'lease_seconds', label: 'Lease' },
     { path: 'max_attempt_seconds', label: 'Attempt time limit', unset: 'Unlimited' },
     { path: 'backoff.kind', label: 'Backoff', type: ['exponential', 'fixed', 'list'] },
-    { path: 'backoff.base_seconds', label: 'Base delay' },
-    { path: 'backoff.cap_seconds', label: 'Max delay' },
+    { path: 'backoff.base_seconds', label: 'Base delay', unset: 'Not used' },
+    { path: 'backoff.cap_seconds', label: 'Max delay', unset: 'Not used' },
     { path: 'backoff.jitter', label: 'Jitter', type: ['none', 'full', 'equal'] },
     { path: 'outage_share', label: 'Outage share (0 to 1)' },
-    { path: 'outage_seconds', label: 'Max outage', unset: '1 hour' },
+    { path: 'outage_seconds', label: 'Max outage' },
     { path: 'protect', label: 'Protect', type: 'boolean' },
     { path: 'breaker', label: 'Circuit breaker', type: 'switch' },
     { path: 'retry_rejected', label: 'Retry rejected messages', type: 'boolean' },
@@ -41,11 +43,11 @@ const SECTIONS: Record<string, Setting[]> = {
   'Dead letters': [
     { path: 'retention.dead_seconds', label: 'Retention', unset: 'Indefinite' },
     { path: 'redrive_limit', label: 'Redrive limit' },
-    { path: 'keep_sent_seconds', label: 'Keep after sending to a broker', unset: '7 days' },
-    { path: 'dead_target.queue', label: 'Dead-letter queue', type: 'text', unset: 'None', isEssential: true },
+    { path: 'keep_sent_seconds', label: 'Keep after sending to a broker' },
+    { path: 'dead_target.queue', label: 'Dead-letter queue', type: 'text', isEssential: true },
     { path: 'group_by', label: 'Group causes by', type: 'text', unset: 'Error' },
-    { path: 'owner', label: 'Owner', type: 'text', unset: 'None' },
-    { path: 'mask', label: 'Masked fields', type: 'list', unset: 'None' },
+    { path: 'owner', label: 'Owner', type: 'text' },
+    { path: 'mask', label: 'Masked fields', type: 'list' },
   ],
   Delivery: [
     { path: 'order', label: 'Ordering by key', type: ['none', 'block', 'park', 'batch'] },
@@ -63,51 +65,103 @@ const SECTIONS: Record<string, Setting[]> = {
   ],
 };
 
+const FIELDS = Object.values(SECTIONS).flat();
+
 const format = (policy: unknown) => JSON.stringify(policy, null, 2);
 const belongsTo = (path: string, name?: string) => `${path}.`.startsWith(`${name}.`);
 
-function SettingField({
-  setting,
-  draft,
-  original,
-  onChange,
-}: {
+/** A value as a field shows it. */
+function toText(value: unknown, { type }: Setting) {
+  if (value == null) return '';
+  if (type === 'boolean' || type === 'switch') return value ? 'On' : 'Off';
+  return Array.isArray(value) ? value.join(', ') : String(value);
+}
+
+function fromText(text: string, { type, path }: Setting, original: JsonObject) {
+  if (text === '') return undefined;
+  if (type === 'boolean') return text === 'On';
+  if (type === 'switch') return original[path] ?? {};
+  if (type === 'list') return splitList(text);
+  return type ? text : Number(text);
+}
+
+interface FieldProps {
   setting: Setting;
   draft: JsonObject;
   original: JsonObject;
+  effective: EffectiveSetting[];
   onChange(draft: JsonObject): void;
-}) {
-  const { path, label, type, unset = 'Default', isEssential } = setting;
-  const [outer, inner] = path.split('.');
-  const parent = draft[outer];
-  const value = inner ? (isObject(parent) ? parent[inner] : null) : parent;
-  const shared = { name: path, label, 'data-focus': belongsTo(path, useQuery().id) };
+}
 
-  function set(next: unknown) {
-    const isWhole = !inner || (isEssential && next == null);
-    onChange({ ...draft, [outer]: isWhole ? next : { ...((parent ?? original[outer]) as object), [inner]: next } });
+/** The placeholder is the value that applies while the field is empty. The help gives the origin. */
+function describeField({ setting, draft, original, effective }: FieldProps) {
+  const { path, type, unset = type === 'boolean' || type === 'switch' ? 'Off' : 'None' } = setting;
+  const [value, saved] = [valueAt(draft, path), valueAt(original, path)];
+  const current = effectiveAt(effective, path, original);
+  const currentText = toText(current.value, setting) || unset;
+  const withDuration = (seconds: unknown, origin: string) =>
+    path.endsWith('_seconds') && Number(seconds) >= 60 ? `${duration(Number(seconds))}; ${origin}` : capitalize(origin);
+  // The server reports neither the value that a queue's own one replaces, nor the members of another kind of backoff.
+  const isKindChanged = belongsTo(path, 'backoff') && valueAt(draft, 'backoff.kind') !== valueAt(original, 'backoff.kind');
+  const isDefaultKnown = saved == null && !(isKindChanged && current.value == null);
+  const placeholder = isDefaultKnown ? currentText : 'Default';
+
+  if (toText(value, setting) !== toText(saved, setting)) {
+    const change = withDuration(value, value == null ? 'returns to the default' : 'changed');
+    const isImposed = current.origin === 'amqp' || current.origin === 'pattern';
+    return { placeholder, help: isImposed ? `${change}. Now ${currentText}, from the ${describeOrigin(current)}` : change };
   }
-  if (Array.isArray(type))
-    return <Select {...shared} options={type} defaultValue={String(value)} onChange={({ target }) => set(target.value)} />;
-  if (type === 'boolean') return <Choice {...shared} defaultChecked={Boolean(value)} onChange={({ target }) => set(target.checked)} />;
-  if (type === 'switch')
-    return (
-      <Choice {...shared} defaultChecked={Boolean(value)} onChange={({ target }) => set(target.checked ? (original[outer] ?? {}) : null)} />
-    );
+  if (current.overrides) return { placeholder, help: `Overridden with ${currentText} by the ${describeOrigin(current)}` };
+  return { placeholder, help: withDuration(current.value, describeOrigin(current)) };
+}
 
-  const parse = type === 'text' ? String : type === 'list' ? splitList : Number;
-  const isDuration = path.endsWith('_seconds');
+/** Holds only the queue's own value, so that an empty field inherits. */
+function SettingField(props: FieldProps) {
+  const { setting, draft, original, onChange } = props;
+  const { path, label, type, isEssential } = setting;
+  const { placeholder, help } = describeField(props);
+  const shared = {
+    name: path,
+    label: path.endsWith('_seconds') ? `${label} (seconds)` : label,
+    help,
+    defaultValue: toText(valueAt(draft, path), setting),
+    'data-focus': belongsTo(path, useQuery().id),
+  };
+
+  function set(text: string) {
+    const [outer] = path.split('.');
+    const value = fromText(text, setting, original);
+    if (!isEssential) onChange(withValue(draft, path, value));
+    else if (value == null) onChange(withValue(draft, outer, undefined));
+    else onChange(withValue({ ...draft, [outer]: draft[outer] ?? original[outer] }, path, value));
+  }
+  const options = type === 'boolean' ? ['On', 'Off'] : type === 'switch' ? ['On'] : type;
+  if (Array.isArray(options)) {
+    const inherited = type === 'switch' ? 'Off' : placeholder === 'Default' ? placeholder : `${placeholder} (default)`;
+    return <Select {...shared} options={options} placeholder={inherited} onChange={({ target }) => set(target.value)} />;
+  }
   return (
     <Input
       {...shared}
-      label={isDuration ? `${label} (seconds)` : label}
       type={type ? 'text' : 'number'}
       step="any"
-      placeholder={unset}
-      defaultValue={String(value ?? '')}
-      help={isDuration && Number(value) >= 60 && duration(Number(value))}
-      onInput={({ currentTarget: input }) => set(input.value ? parse(input.value) : null)}
+      placeholder={placeholder}
+      onInput={({ currentTarget }) => set(currentTarget.value)}
     />
+  );
+}
+
+/** The settings of AMQP clients and pattern policies that have no field, such as a length limit. */
+function ExternalSettings({ effective }: { effective: EffectiveSetting[] }) {
+  const settings = effective.filter(
+    ({ name, origin }) => (origin === 'amqp' || origin === 'pattern') && !FIELDS.some(({ path }) => belongsTo(path, name)),
+  );
+  if (settings.length === 0) return null;
+  return (
+    <fieldset>
+      <legend>Set by AMQP clients or pattern policies</legend>
+      <SettingList settings={settings} />
+    </fieldset>
   );
 }
 
@@ -132,10 +186,11 @@ function RemovalNotice({ queue, kind, at_once, within_day, lower_bound, restorab
   );
 }
 
-export function SettingsDialog({ queue }: { queue: Queue }) {
+export function SettingsDialog(props: { queue: Queue; effective: EffectiveSetting[] }) {
+  const { queue } = props;
   const focus = useQuery().id;
-  const [opened] = useState(queue);
-  const original = opened.policy as JsonObject;
+  const [{ queue: opened, effective }] = useState(props);
+  const original = ownSettings(opened, effective);
   // `revision` counts edits of the JSON text, each of which resets the form's fields.
   const [{ draft, text, revision }, setState] = useState({ draft: original, text: format(original), revision: 0 });
   const body = mergePatch(original, draft);
@@ -152,11 +207,7 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
   );
   const discards = preview.data?.discards ?? 0;
   const removals = preview.data?.removals ?? [];
-  const focusesJson =
-    focus != null &&
-    !Object.values(SECTIONS)
-      .flat()
-      .some(({ path }) => belongsTo(path, focus));
+  const focusesJson = focus != null && !FIELDS.some(({ path }) => belongsTo(path, focus));
 
   const editText = (text: string) => setState({ text, draft: objectError(text) ? draft : JSON.parse(text), revision: revision + 1 });
   const submit = ({ reason, overwrite }: Values) =>
@@ -171,6 +222,8 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
       disabled={objectError(text) ?? (isChanged ? !preview.data && statusText(preview) : 'No changes yet.')}
       submit={submit}
     >
+      <p>Values in italics are inherited. Clear a field to inherit its value again.</p>
+      <ExternalSettings effective={effective} />
       {Object.entries(SECTIONS).map(([title, settings]) => (
         <fieldset key={title + revision} className="fields settings">
           <legend>{title}</legend>
@@ -180,13 +233,14 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
               setting={setting}
               draft={draft}
               original={original}
+              effective={effective}
               onChange={(draft) => setState({ draft, text: format(draft), revision })}
             />
           ))}
         </fieldset>
       ))}
       <details open={focusesJson}>
-        <summary>All settings as JSON, including rules and alerts</summary>
+        <summary>The queue's own settings as JSON, including rules and alerts</summary>
         <TextArea
           name="policy"
           label="Policy"
@@ -203,7 +257,7 @@ export function SettingsDialog({ queue }: { queue: Queue }) {
       {queue.etag !== opened.etag && (
         <>
           <Notice tone="warn">Someone else made these changes after you opened this dialog:</Notice>
-          <Diff before={format(original)} after={format(queue.policy)} />
+          <Diff before={format(opened.policy)} after={format(queue.policy)} />
           <Choice key={queue.etag} name="overwrite" label="Apply my changes on top" required />
         </>
       )}

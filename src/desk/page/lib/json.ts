@@ -91,7 +91,10 @@ export function mergePatch(before: JsonObject, after: JsonObject) {
   const patch: JsonObject = {};
   for (const name of Object.keys({ ...before, ...after })) {
     const [from, to] = [before[name] ?? null, after[name] ?? null];
-    if (JSON.stringify(from) !== JSON.stringify(to)) patch[name] = isObject(from) && isObject(to) ? mergePatch(from, to) : to;
+    if (isObject(from) && isObject(to)) {
+      const members = mergePatch(from, to);
+      if (Object.keys(members).length > 0) patch[name] = members;
+    } else if (JSON.stringify(from) !== JSON.stringify(to)) patch[name] = to;
   }
   return patch;
 }

@@ -137,7 +137,7 @@ function Summary({ queue, ambiguous }: Data) {
   );
 }
 
-function actionsOf({ queue, parkedKeys, schedules, isCollecting }: Data, id?: string): (Action | false)[] {
+function actionsOf({ queue, policy, parkedKeys, schedules, isCollecting }: Data, id?: string): (Action | false)[] {
   const name = queue.queue;
   const parked = parkedKeys.find(({ key }) => key === id);
   const schedule = schedules.find((candidate) => candidate.name === id);
@@ -166,7 +166,13 @@ function actionsOf({ queue, parkedKeys, schedules, isCollecting }: Data, id?: st
       : hasAlerts && { name: 'snooze', label: 'Snooze', dialog: <SnoozeDialog queue={name} /> },
     queue.unseen_failures != null && { name: 'dismiss', label: 'Dismiss the notice', dialog: <DismissDialog queue={name} /> },
     { name: 'alerts', label: 'Alerts', role: 'admin', dialog: <AlertsDialog queue={queue} /> },
-    { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
+    {
+      name: 'settings',
+      label: 'Settings',
+      shortcut: 'e',
+      role: 'admin',
+      dialog: policy && <SettingsDialog queue={queue} effective={policy.allSettings} />,
+    },
     { name: 'empty', label: 'Empty', danger: true, dialog: <EmptyQueueDialog queue={queue} /> },
     { name: 'delete', label: 'Delete', danger: true, role: 'admin', dialog: <DeleteQueueDialog queue={queue} /> },
     { name: 'cancel', dialog: <CancelMessageDialog queue={name} id={id} /> },
