@@ -116,3 +116,19 @@ export async function theCardListsEverySetting(ui, api, { token }) {
   const text = await ui.text();
   for (const { name } of (await api.get('/queues/orders/effective?all=true')).settings) assert(text.includes(` ${name} = `), name);
 }
+
+export async function theAlertsDialogSavesOnlyItsChanges(ui, api, { token }) {
+  const alerts = [{ kind: 'unhealthy', url: 'https://pager.invalid/', secret: 'secret' }];
+  await api.put('/queues/orders', { alerts });
+  await api.put('/queues/exempt', { objectives: { finish_seconds: 'off', dead_share: 'off' } });
+  await signIn(ui, token);
+  await openDialog(ui, 'orders', 'alerts');
+  await ui.sees(/due for 1 h\. Server setting default\.objectives\.finish_seconds/, 'dialog');
+  await ui.fill('Dead share', '0.1');
+  await ui.lacks(/default\.objectives\.dead_share/, 'dialog');
+  assert.deepEqual(await save(ui), { objectives: { dead_share: 0.1 } });
+
+  await openDialog(ui, 'exempt', 'alerts');
+  await ui.fill('No success', '600');
+  assert.deepEqual(await save(ui), { objectives: { success_seconds: 600 } });
+}

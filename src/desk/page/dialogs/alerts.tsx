@@ -6,6 +6,7 @@ import { Notice } from '../components/basics';
 import { Dialog } from '../components/dialog';
 import { AuditFields, Choice, Input, type Values } from '../components/forms';
 import { duration, sentence } from '../lib/format';
+import { mergePatch } from '../lib/json';
 import { ObjectiveFields, hasNoObjectives, objectivesOf, objectivesPatch } from './objectives';
 
 type Alert = Schema['Alert'];
@@ -202,17 +203,15 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
     .map((alert, index) => ({ alert, index: index + (opened.policy.alerts?.length ?? 0) }))
     .filter(({ alert }) => !alerts.some(({ kind }) => isReplaceable || kind === alert.kind));
   const setRows = (next: typeof rows) => setState({ rows: next, nextKey: nextKey + 1 });
-  const submit = ({ reason, silent }: Values) =>
-    request(
-      'patch',
-      '/queues/{queue}',
-      { queue: name, reason },
-      { body: { alerts: alerts.length || silent ? alerts : null, objectives: objectivesPatch(opened, objectives) }, etag: opened.etag },
-    );
+  function submit({ reason, silent }: Values) {
+    const changes = mergePatch({ alerts: opened.policy.alerts }, { alerts: alerts.length || silent ? alerts : null });
+    const body = { ...changes, objectives: objectivesPatch(opened, objectives) };
+    return request('patch', '/queues/{queue}', { queue: name, reason }, { body, etag: opened.etag });
+  }
 
   return (
     <Dialog title={`Alerts of ${name}`} wide confirm="Save" submit={submit}>
-      <ObjectiveFields draft={objectives} isDefault={opened.objectives?.default} onChange={setObjectives} />
+      <ObjectiveFields queue={opened} draft={objectives} onChange={setObjectives} />
       {rows.map(({ alert, key }, index) => (
         <fieldset key={key} className="alert">
           <legend>Alert {index + 1}</legend>

@@ -31,7 +31,9 @@ export function objectivesPatch(queue: Queue, draft: Objectives): Schema['Policy
   if (changed.length === 0) return undefined;
   if (queue.objectives?.inherited) return Object.fromEntries(changed.map(([name, value]) => [name, value ?? 'off']));
   // A queue's own objectives replace all of `objectives-default`, and `{}` exempts the queue from it.
-  return hasNoObjectives(draft) && !queue.objectives?.default ? null : draft;
+  if (queue.objectives?.default) return draft;
+  const declinesDefault = Object.values(queue.policy.objectives ?? {}).includes('off');
+  return hasNoObjectives(draft) && !declinesDefault ? null : Object.fromEntries(changed);
 }
 
 const finishHelp = (seconds: number | null) =>
@@ -48,10 +50,11 @@ const successHelp = (seconds: number | null) =>
 const hourlyHelp = ({ dead_share }: Objectives) =>
   dead_share == null ? 'A count instead of a share.' : 'Replaces the share if the queue only collects letters.';
 
-export function ObjectiveFields(props: { draft: Objectives; isDefault?: boolean; onChange(draft: Objectives): void }) {
-  const { draft, isDefault, onChange } = props;
-  const field = (name: keyof Objectives) => ({
+export function ObjectiveFields({ queue, draft, onChange }: { queue: Queue; draft: Objectives; onChange(draft: Objectives): void }) {
+  const isInherited = (name: Name) => queue.objectives?.inherited?.includes(name) && draft[name] === objectivesOf(queue)[name];
+  const field = (name: Name, help: string) => ({
     name,
+    help: isInherited(name) ? `${help} Server setting default.objectives.${name}.` : help,
     type: 'number',
     placeholder: 'No objective',
     defaultValue: draft[name] ?? '',
@@ -60,12 +63,12 @@ export function ObjectiveFields(props: { draft: Objectives; isDefault?: boolean;
   });
   return (
     <fieldset className="objectives">
-      <legend>Objectives{isDefault && " (the server's default until you change them)"}</legend>
+      <legend>Objectives{queue.objectives?.default && " (the server's default until you change them)"}</legend>
       <div className="fields">
-        <Input {...field('finish_seconds')} label="Time to finish (seconds)" min={1} help={finishHelp(draft.finish_seconds)} />
-        <Input {...field('dead_share')} label="Dead share (0 to 1)" min={0} max={1} step="any" help={deadHelp(draft.dead_share)} />
-        <Input {...field('dead_per_hour')} label="Dead per hour" min={0} step="any" help={hourlyHelp(draft)} />
-        <Input {...field('success_seconds')} label="No success (seconds)" min={1} help={successHelp(draft.success_seconds)} />
+        <Input {...field('finish_seconds', finishHelp(draft.finish_seconds))} label="Time to finish (seconds)" min={1} />
+        <Input {...field('dead_share', deadHelp(draft.dead_share))} label="Dead share (0 to 1)" min={0} max={1} step="any" />
+        <Input {...field('dead_per_hour', hourlyHelp(draft))} label="Dead per hour" min={0} step="any" />
+        <Input {...field('success_seconds', successHelp(draft.success_seconds))} label="No success (seconds)" min={1} />
       </div>
     </fieldset>
   );
