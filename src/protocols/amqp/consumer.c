@@ -245,8 +245,9 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
                               .ready = ready > UINT32_MAX ? UINT32_MAX : (uint32_t)ready};
     struct delivery_source *source = delivery_source_ref(s->consumers, queue->scoped);
     struct delivery d;
+    const bool examines = !no_ack && !c->session->has_celery_hook;
     bool is_task = false;
-    if (!send_message(h, source, id, &d, &is_task)) {
+    if (!send_message(h, source, id, &d, examines ? &is_task : NULL)) {
         consumers_withdraw(s->consumers, queue->scoped, id);
         consumer_group_settled(&c->session->group);
         delivery_source_unref(source);
@@ -258,7 +259,7 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
         delivery_add(c, &d);
         delivery_source_unref(d.source);
     }
-    if (no_ack || (is_task && !c->session->has_celery_hook))
+    if (no_ack || is_task)
         engine_note_unseen_fetch(s->engine, service_now(s), queue->scoped,
                                  no_ack ? FEEDBACK_NO_ACK : FEEDBACK_NO_HOOK);
     return OK;
