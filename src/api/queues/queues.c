@@ -182,19 +182,7 @@ static void put_servicebus(const struct queue_view *q, struct json_writer *w) {
     json_free(storage);
 }
 
-/* The route was released without parameters, so it ignores unknown ones. */
-static bool asks_for_all(struct call *c) {
-    struct span name, value;
-    for (struct span query = c->request->query; query_next(&query, &name, &value);)
-        if (span_equal_str(name, "all"))
-            return parameter_flag(value, "all", &c->api->errors);
-    return false;
-}
-
 void handle_queue_effective(struct call *c) {
-    const bool lists_all = asks_for_all(c);
-    if (!call_is_valid(c))
-        return;
     struct queue_view q;
     enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
     if (e != OK) {
@@ -215,9 +203,13 @@ void handle_queue_effective(struct call *c) {
     struct buf storage;
     const struct policy_texts texts = visible_texts(c->service, &c->principal, &q, &storage);
     const struct policy_sources sources = {q.policy, &texts, q.effective, q.protocols};
-    policy_report(&sources, lists_all, put_setting, &w);
-    buf_release(&storage);
+    policy_report(&sources, put_setting, &w);
     json_end(&w, ']');
+    json_name(&w, "undeclared");
+    json_begin(&w, '[');
+    policy_report_undeclared(&sources, put_setting, &w);
+    json_end(&w, ']');
+    buf_release(&storage);
     json_end(&w, '}');
 }
 

@@ -54,6 +54,6 @@ static void check_override(void *ctx, const struct reported_setting *s) {
 }
 
 void round_check_settings(struct doctor_round *d, const struct doctor_queue *q) {
-    policy_report(q->sources, false, check_override, &(struct override_check){q, d});
+    policy_report(q->sources, check_override, &(struct override_check){q, d});
     check_ignored(d, q);
 }

@@ -41,7 +41,7 @@ struct report {
     void (*f)(void *ctx, const struct reported_setting *s);
     void *ctx;
     struct json *own, *defaults;
-    bool is_sqs, is_pubsub, lists_all;
+    bool is_sqs, is_pubsub;
     struct buf value; /* of the next setting */
 };
 
@@ -170,22 +170,8 @@ static void report_flag(struct report *r, const char *name, enum compiled_settin
 
 #define IS_MEMBER(f, member) ((f)->effective.offset == offsetof(struct effective_policy, member))
 
-/* For a resolved setting that the queue does not declare. */
-static bool is_listed(const struct report *r, const struct policy_row *row) {
-    const struct effective_policy *e = r->from->effective;
-    const struct policy_field *f = row->field;
-    const bool is_inherited = policy_resolved_origin(e, row) != POLICY_FROM_DEFAULT;
-    if (r->lists_all)
-        return is_inherited || f->type == POLICY_BOOL || f->fallback != 0;
-    if (IS_MEMBER(f, outage_share_ppm) || IS_MEMBER(f, outage_ms))
-        return e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker);
-    return is_inherited || policy_resolved_value(e, row) != f->fallback;
-}
-
-static void report_resolved(struct report *r, const struct policy_row *row) {
-    const enum policy_origin origin = policy_resolved_origin(r->from->effective, row);
-    if (origin == POLICY_FROM_QUEUE || !is_listed(r, row))
-        return;
+static void report_resolved(struct report *r, const struct policy_row *row,
+                            enum policy_origin origin) {
     const double value = policy_resolved_value(r->from->effective, row);
     if (row->field->type == POLICY_BOOL)
         buf_add_str(&r->value, value != 0 ? "true" : "false");
@@ -197,12 +183,24 @@ static void report_resolved(struct report *r, const struct policy_row *row) {
         report_inherited(r, path, path);
         return;
     }
-    /* The released list calls the value of a legacy setting a default. */
-    if (origin == POLICY_FROM_LEGACY_SETTING && r->lists_all) {
+    if (origin == POLICY_FROM_LEGACY_SETTING) {
         s.origin = POLICY_FROM_SERVER;
         s.source = span_str(row->parent != NULL ? "objectives-default" : "protect");
     }
     emit(r, s);
+}
+
+/* Reports a resolved setting that the queue does not declare, if it has an effect. As released, a legacy setting is no origin here. */
+static void report_if_in_effect(struct report *r, const struct policy_row *row) {
+    const struct effective_policy *e = r->from->effective;
+    const struct policy_field *f = row->field;
+    const enum policy_origin origin = policy_resolved_origin(e, row);
+    const bool is_in_effect =
+        IS_MEMBER(f, outage_share_ppm) || IS_MEMBER(f, outage_ms)
+            ? e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker)
+            : origin != POLICY_FROM_DEFAULT || policy_resolved_value(e, row) != f->fallback;
+    if (is_in_effect && origin != POLICY_FROM_QUEUE)
+        report_resolved(r, row, origin == POLICY_FROM_SERVER ? origin : POLICY_FROM_DEFAULT);
 }
 
 /* The released list has these two before the others, which are in the order of the table. */
@@ -213,10 +211,10 @@ static bool comes_first(const struct policy_field *f) {
 static void report_all_resolved(struct report *r) {
     for (struct policy_row row = {0}; policy_row_next(&row);)
         if (comes_first(row.field))
-            report_resolved(r, &row);
+            report_if_in_effect(r, &row);
     for (struct policy_row row = {0}; policy_row_next(&row);)
         if (row.field->effective.size > 0 && !comes_first(row.field))
-            report_resolved(r, &row);
+            report_if_in_effect(r, &row);
 }
 
 static void report_all_compiled(struct report *r) {
@@ -255,7 +253,7 @@ static void report_all_compiled(struct report *r) {
         report_flag(r, "error_queue", COMPILED_ERROR_QUEUE, e->is_error_queue);
 }
 
-void policy_report(const struct policy_sources *from, bool lists_all,
+void policy_report(const struct policy_sources *from,
                    void (*f)(void *ctx, const struct reported_setting *s), void *ctx) {
     const struct effective_policy *e = from->effective;
     const struct policy defaults = policy_default();
@@ -263,7 +261,6 @@ void policy_report(const struct policy_sources *from, bool lists_all,
     struct report r = {.from = from,
                        .f = f,
                        .ctx = ctx,
-                       .lists_all = lists_all,
                        .own = policy_tree(from->policy, *from->texts),
                        .defaults = policy_tree(&defaults, no_texts),
                        .is_sqs = protocol_settings_has(from->protocols, &sqs_schema),
@@ -287,6 +284,20 @@ void policy_report(const struct policy_sources *from, bool lists_all,
     json_free(r.defaults);
 }
 
+void policy_report_undeclared(const struct policy_sources *from,
+                              void (*f)(void *ctx, const struct reported_setting *s), void *ctx) {
+    struct report r = {.from = from, .f = f, .ctx = ctx, .value.max = SIZE_MAX};
+    for (struct policy_row row = {0}; policy_row_next(&row);) {
+        if (row.field->effective.size == 0)
+            continue;
+        const enum policy_origin origin = policy_resolved_origin(from->effective, &row);
+        const bool has_built_in = row.field->type == POLICY_BOOL || row.field->fallback != 0;
+        if (origin == POLICY_FROM_DEFAULT ? has_built_in : origin != POLICY_FROM_QUEUE)
+            report_resolved(&r, &row, origin);
+    }
+    buf_release(&r.value);
+}
+
 struct description {
     const char *name;
     struct buf *out;
@@ -300,7 +311,7 @@ static void describe(void *ctx, const struct reported_setting *s) {
 }
 
 void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out) {
-    policy_report(from, false, describe, &(struct description){name, out});
+    policy_report(from, describe, &(struct description){name, out});
 }
 
 static void add_value(const char *prefix, const struct json *v, struct buf *out) {

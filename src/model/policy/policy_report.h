@@ -20,10 +20,12 @@ struct reported_setting {
 };
 
 const char *policy_origin_name(enum policy_origin origin);
-/* Calls f for each setting. Only `lists_all` includes the extensions that the queue omits and that are off, have their built-in value or
- * have no effect. The spans live for the call. */
-void policy_report(const struct policy_sources *from, bool lists_all,
+/* Calls f for every setting. The spans live for the call. */
+void policy_report(const struct policy_sources *from,
                    void (*f)(void *ctx, const struct reported_setting *s), void *ctx);
+/* The same for each setting of resolve.h that has a value which the queue does not declare, also if it is off or has no effect. */
+void policy_report_undeclared(const struct policy_sources *from,
+                              void (*f)(void *ctx, const struct reported_setting *s), void *ctx);
 /* Appends a phrase such as " (from SQS RedrivePolicy)", unless the setting comes from the
  * queue's own policy or the defaults. */
 void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out);

@@ -1,0 +1,45 @@
+"""The member `undeclared` of `GET /queues/{queue}/effective`: the values that apply where a queue's policy has none."""
+import pytest
+
+from lib.client import Client
+
+BUILT_IN = "default", None
+
+
+def listed(client, queue, member="undeclared"):
+    return {s["name"]: (s["value"], s["origin"], s["source"]) for s in client.get(f"/queues/{queue}/effective").json[member]}
+
+
+@pytest.fixture
+def serve(start):
+    def serve(*flags, **policy):
+        client = Client(start(*flags))
+        client.queue("jobs").put(**policy)
+        return client
+    return serve
+
+
+def test_it_has_the_built_in_values(serve):
+    assert listed(serve(), "jobs") == {
+        "protect": (False, *BUILT_IN), "retry_rejected": (False, *BUILT_IN), "outage_share": (0.5, *BUILT_IN),
+        "outage_seconds": (3600, *BUILT_IN), "keep_sent_seconds": (7 * 86400, *BUILT_IN)}
+
+
+def test_it_has_a_default_without_effect_but_nothing_that_the_queue_declares(serve):
+    client = serve("--default.outage_seconds=4h", "--default.objectives.finish_seconds=1h", protect=False, retry_rejected=False,
+                   outage_share=0.2, keep_sent_seconds=60, objectives={"finish_seconds": "off"})
+    assert listed(client, "jobs") == {"outage_seconds": (4 * 3600, "server", "default.outage_seconds")}
+
+
+def test_it_names_the_older_settings_as_origins(serve):
+    shown = listed(serve("--protect", "--objectives-default", '{"dead_share": 0}'), "jobs")
+    assert shown["protect"] == (True, "server", "protect")
+    assert shown["objectives.dead_share"] == (0, "server", "objectives-default")
+
+
+def test_the_queue_of_alerts_inherits_protect_but_no_retries_or_time_limit(serve):
+    client = serve("--default.protect=true", "--default.max_attempt_seconds=5", "--default.max_retries=9")
+    client.queue("nixie.alerts").put()
+    shown = listed(client, "nixie.alerts", "settings") | listed(client, "nixie.alerts")
+    assert shown["protect"] == (True, "server", "default.protect")
+    assert shown["max_retries"] == (3, *BUILT_IN) and "max_attempt_seconds" not in shown
