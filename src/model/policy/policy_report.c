@@ -45,6 +45,8 @@ struct report {
     struct buf value; /* of the next setting */
 };
 
+static const struct policy_texts no_texts;
+
 static struct json *policy_tree(const struct policy *p, struct policy_texts texts) {
     struct buf text;
     struct json_writer w;
@@ -91,12 +93,10 @@ static void report_field(struct report *r, const char *name, const char *field) 
     emit(r, s);
 }
 
-/* The row `backoff` names the queue as its origin as soon as the queue declares one member. */
 static void report_inherited_backoff(struct report *r) {
     const struct json *backoff = json_get(r->own, "backoff");
-    for (size_t i = 0; r->from->policy->declared & MEMBERS_BACKOFF && i < json_count(backoff);
-         i++) {
-        char path[48];
+    for (size_t i = 0; i < json_count(backoff); i++) {
+        char path[POLICY_PATH_BYTES];
         snprintf(path, sizeof path, "backoff.%s", (const char *)json_name_at(backoff, i).p);
         if (policy_members_of(path) & r->from->policy->inherited) {
             json_dump(json_member_at(backoff, i), &r->value);
@@ -257,7 +257,6 @@ void policy_report(const struct policy_sources *from,
                    void (*f)(void *ctx, const struct reported_setting *s), void *ctx) {
     const struct effective_policy *e = from->effective;
     const struct policy defaults = policy_default();
-    static const struct policy_texts no_texts;
     struct report r = {.from = from,
                        .f = f,
                        .ctx = ctx,
@@ -276,7 +275,9 @@ void policy_report(const struct policy_sources *from,
         else
             report_field(&r, name, name);
     }
-    report_inherited_backoff(&r);
+    /* The row `backoff` names the queue as its origin as soon as the queue declares one member. */
+    if (from->policy->declared & MEMBERS_BACKOFF)
+        report_inherited_backoff(&r);
     report_all_resolved(&r);
     report_all_compiled(&r);
     buf_release(&r.value);
@@ -286,7 +287,12 @@ void policy_report(const struct policy_sources *from,
 
 void policy_report_undeclared(const struct policy_sources *from,
                               void (*f)(void *ctx, const struct reported_setting *s), void *ctx) {
-    struct report r = {.from = from, .f = f, .ctx = ctx, .value.max = SIZE_MAX};
+    struct report r = {.from = from,
+                       .f = f,
+                       .ctx = ctx,
+                       .own = policy_tree(from->policy, no_texts),
+                       .value.max = SIZE_MAX};
+    report_inherited_backoff(&r);
     for (struct policy_row row = {0}; policy_row_next(&row);) {
         if (row.field->effective.size == 0)
             continue;
@@ -296,6 +302,7 @@ void policy_report_undeclared(const struct policy_sources *from,
             report_resolved(&r, &row, origin);
     }
     buf_release(&r.value);
+    json_free(r.own);
 }
 
 struct description {

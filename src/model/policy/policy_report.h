@@ -23,7 +23,8 @@ const char *policy_origin_name(enum policy_origin origin);
 /* Calls f for every setting. The spans live for the call. */
 void policy_report(const struct policy_sources *from,
                    void (*f)(void *ctx, const struct reported_setting *s), void *ctx);
-/* The same for each setting of resolve.h that has a value which the queue does not declare, also if it is off or has no effect. */
+/* The same for each inherited member of the backoff, and for each setting of resolve.h that has a value which the queue does not declare,
+ * also if it is off or has no effect. */
 void policy_report_undeclared(const struct policy_sources *from,
                               void (*f)(void *ctx, const struct reported_setting *s), void *ctx);
 /* Appends a phrase such as " (from SQS RedrivePolicy)", unless the setting comes from the

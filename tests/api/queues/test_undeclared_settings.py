@@ -31,6 +31,11 @@ def test_it_has_a_default_without_effect_but_nothing_that_the_queue_declares(ser
     assert listed(client, "jobs") == {"outage_seconds": (4 * 3600, "server", "default.outage_seconds")}
 
 
+def test_it_has_each_inherited_member_of_the_backoff(serve):
+    shown = listed(serve("--default.backoff.jitter=full", "--default.backoff.cap_seconds=60", backoff={"cap_seconds": 30}), "jobs")
+    assert {name: row for name, row in shown.items() if "backoff" in name} == {"backoff.jitter": ("full", "server", "default.backoff.jitter")}
+
+
 def test_it_names_the_older_settings_as_origins(serve):
     shown = listed(serve("--protect", "--objectives-default", '{"dead_share": 0}'), "jobs")
     assert shown["protect"] == (True, "server", "protect")

@@ -17,7 +17,7 @@ export async function eachBackoffMemberIsInheritedSeparately(ui, api, { token })
   await api.put('/queues/orders');
   await signIn(ui, token);
   await openDialog(ui, 'orders');
-  await shows(ui, { 'Base delay': ['5', 'Server setting default.backoff'] });
+  await shows(ui, { Backoff: ['exponential (default)', 'Built-in'], 'Base delay': ['5', 'Server setting default.backoff.base_seconds'] });
   await ui.fill('Max delay', '30');
   assert.deepEqual(await save(ui), { backoff: { cap_seconds: 30 } });
   assert.deepEqual((await api.get('/queues/orders')).declared, ['backoff.cap_seconds']);

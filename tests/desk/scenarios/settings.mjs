@@ -114,7 +114,8 @@ export async function theCardListsEverySetting(ui, api, { token }) {
   await ui.page.getByText('Origin of each setting').click();
   await ui.sees(/protect = true server setting default\.protect.*keep_sent_seconds = 604800 built-in/);
   const text = await ui.text();
-  for (const { name } of (await api.get('/queues/orders/effective?all=true')).settings) assert(text.includes(` ${name} = `), name);
+  const { settings, undeclared } = await api.get('/queues/orders/effective');
+  for (const { name } of [...settings, ...undeclared]) assert(text.includes(` ${name} = `), name);
 }
 
 export async function theAlertsDialogSavesOnlyItsChanges(ui, api, { token }) {

@@ -50,10 +50,9 @@ const inVhostOf = (queue: string, name: string) => (/^\/\/.[^/]*\//.exec(queue)?
 
 /** `allSettings` also has the settings that are off, or have no effect now. */
 export async function loadPolicy(queue: string) {
-  const [effective, { settings: allSettings }] = await Promise.all([
-    get('/queues/{queue}/effective', { queue }),
-    get('/queues/{queue}/effective', { queue, all: true }),
-  ]);
+  const effective = await get('/queues/{queue}/effective', { queue });
+  const undeclared = effective.undeclared ?? [];
+  const allSettings = [...effective.settings.filter(({ name }) => !undeclared.some((other) => other.name === name)), ...undeclared];
   const settings = Object.fromEntries(effective.settings.map(({ name, value }) => [name, value])) as Settings;
   if (!settings.dead_letter_topic) settings.dead_topic &&= inVhostOf(queue, settings.dead_topic);
   const bindings = settings.dead_topic

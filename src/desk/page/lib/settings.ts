@@ -34,7 +34,7 @@ export function effectiveAt(effective: EffectiveSetting[], path: string, own: Js
   const [outer] = path.split('.');
   const row = effective.find(({ name }) => name === path) ?? effective.find(({ name }) => name === outer) ?? unset;
   if (row.name === path) return row;
-  // An object has the queue as its origin as soon as the queue sets one member.
+  // An object has the origin of any member that is not built in. An inherited member has its own row.
   const value = valueAt({ [outer]: row.value }, path);
-  return row.origin === 'server' || valueAt(own, path) != null ? { ...row, value } : { ...unset, value };
+  return valueAt(own, path) != null ? { ...row, value } : { ...unset, value };
 }
