@@ -210,7 +210,7 @@ static bool describes(const struct json *schema, const struct policy_field *f) {
 /* The manual takes a setting's default from its description. */
 static bool states_default(const struct json *schema, const struct policy_field *f) {
     char sentence[64];
-    if (f->is_nullable || f->storage == POLICY_AS_EXTENSION)
+    if (f->is_nullable || (f->storage == POLICY_AS_EXTENSION && f->fallback == 0))
         return true;
     if (f->choices)
         snprintf(sentence, sizeof sentence, "Default: %s.", f->choices[(int)f->fallback]);
@@ -219,6 +219,9 @@ static bool states_default(const struct json *schema, const struct policy_field 
     else
         return true;
     const struct span text = json_string(json_get(schema, "description"));
+    if (memmem(text.p, text.n, sentence, strlen(sentence)) != NULL)
+        return true;
+    sentence[strlen(sentence) - 1] = ','; /* the sentence may continue */
     return memmem(text.p, text.n, sentence, strlen(sentence)) != NULL;
 }
 

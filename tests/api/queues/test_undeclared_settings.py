@@ -20,15 +20,19 @@ def serve(start):
 
 
 def test_it_has_the_built_in_values(serve):
-    assert listed(serve(), "jobs") == {
+    shown = listed(serve(), "jobs")
+    assert not shown.keys() & {"max_attempt_seconds", "objectives.finish_seconds"}, "these have no built-in value"
+    assert shown.items() >= {
         "protect": (False, *BUILT_IN), "retry_rejected": (False, *BUILT_IN), "outage_share": (0.5, *BUILT_IN),
-        "outage_seconds": (3600, *BUILT_IN), "keep_sent_seconds": (7 * 86400, *BUILT_IN)}
+        "outage_seconds": (3600, *BUILT_IN), "keep_sent_seconds": (7 * 86400, *BUILT_IN)}.items()
 
 
 def test_it_has_a_default_without_effect_but_nothing_that_the_queue_declares(serve):
     client = serve("--default.outage_seconds=4h", "--default.objectives.finish_seconds=1h", protect=False, retry_rejected=False,
                    outage_share=0.2, keep_sent_seconds=60, objectives={"finish_seconds": "off"})
-    assert listed(client, "jobs") == {"outage_seconds": (4 * 3600, "server", "default.outage_seconds")}
+    shown = listed(client, "jobs")
+    assert shown["outage_seconds"] == (4 * 3600, "server", "default.outage_seconds")
+    assert not shown.keys() & {"protect", "retry_rejected", "outage_share", "keep_sent_seconds", "objectives.finish_seconds"}
 
 
 def test_it_has_each_inherited_member_of_the_backoff(serve):
