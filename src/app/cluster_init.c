@@ -245,7 +245,8 @@ static bool read_arguments(struct founding *f, int argc, char **argv) {
             ok = trouble_say(&t, "%s: invalid argument", argv[i]);
     }
     if (ok && segment_bytes % LOG_RECORD_ALIGN != 0)
-        ok = trouble_say(&t, "--segment-bytes must be a multiple of %d", LOG_RECORD_ALIGN);
+        ok = trouble_say(&t, "--segment-bytes must be a multiple of %d, such as 64M",
+                         LOG_RECORD_ALIGN);
     if (!ok)
         fprintf(stderr, "nixie cluster init: %s (see nixie cluster init --help)\n",
                 argc > 1 ? t.text : "the Kafka URL is missing");

@@ -127,10 +127,8 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
     case SET_PREFERRED_LEADER:
         return value_switch(text, &c->is_preferred_leader, t);
     case SET_ELECTION_TIMEOUT:
-        return (value_seconds(text, ELECTION_SECONDS_MAX, &c->election_timeout_ms, t) &&
-                c->election_timeout_ms >= NODE_PATIENCE_MS) ||
-               trouble_say(t, "must be from %d to %d seconds", NODE_PATIENCE_MS / 1000,
-                           ELECTION_SECONDS_MAX);
+        return value_seconds_between(text, NODE_PATIENCE_MS / 1000, ELECTION_SECONDS_MAX,
+                                     &c->election_timeout_ms, t);
     case SET_STATUS_HTTP:
         return value_address_or_off(text, &c->status_host, &c->status_port, t);
     default:

@@ -289,14 +289,21 @@ static bool set_number(const char *text, int64_t low, int64_t high, unsigned *re
     return ok;
 }
 
+static bool set_percent(const char *text, unsigned *ret, struct trouble *t) {
+    int64_t v = 0;
+    bool ok = value_percent(text, &v, t);
+    *ret = (unsigned)v;
+    return ok;
+}
+
 static bool set_memory_max(struct config *c, const char *text, struct trouble *t) {
-    return value_number(text, true, 0, INT64_MAX / 2, &c->memory_bytes_max, t) &&
+    return value_size_or_zero(text, LIMIT_MEMORY_MIN, &c->memory_bytes_max, t) &&
            (c->memory_bytes_max == 0 || c->memory_bytes_max >= LIMIT_MEMORY_MIN ||
             trouble_say(t, "must be at least %dM, or 0 for no limit", LIMIT_MEMORY_MIN >> 20));
 }
 
 static bool set_scrub_rate(struct config *c, const char *text, struct trouble *t) {
-    return value_number(text, true, 0, INT64_MAX / 2, &c->scrub_rate, t) &&
+    return value_size_or_zero(text, SCRUB_RATE_MIN, &c->scrub_rate, t) &&
            (c->scrub_rate == 0 || c->scrub_rate >= SCRUB_RATE_MIN ||
             trouble_say(t, "must be at least %dK, or 0 for no scrub", SCRUB_RATE_MIN >> 10));
 }
@@ -341,9 +348,10 @@ static bool set_reports(struct config *c, int id, const char *text, struct troub
 static bool set_storage(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_DATA_MAX_BYTES:
-        return value_number(text, true, 0, INT64_MAX / 2, &c->data_bytes_max, t);
+        return value_size_or_zero(text, log_bytes_max_min(LOG_SEGMENT_BYTES), &c->data_bytes_max,
+                                  t);
     case SET_SUCCEEDED_MAX_PERCENT:
-        return set_number(text, 0, 100, &c->succeeded_percent, t);
+        return set_percent(text, &c->succeeded_percent, t);
     case SET_COMPACTION_RATIO:
         return set_number(text, COMPACTION_RATIO_DEFAULT, 100, &c->compaction_ratio, t);
     case SET_SCRUB_RATE:
@@ -394,7 +402,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return set_memory_max(c, text, t);
     case SET_SEGMENT_BYTES:
         return value_number(text, true, LOG_SEGMENT_BYTES_MIN, 1 << 30, &c->segment_bytes, t) &&
-               (c->segment_bytes % 8 == 0 || trouble_say(t, "must be a multiple of 8"));
+               (c->segment_bytes % 8 == 0 ||
+                trouble_say(t, "must be a multiple of 8, such as 64M"));
     case SET_PAYLOAD_MAX:
         return set_bytes(text, 1, LIMIT_PAYLOAD_MOST, &c->limits.payload_bytes_max, t);
     case SET_BODY_MAX:

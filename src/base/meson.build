@@ -39,4 +39,5 @@ core_sources += files(
   'system_memory.c',
   'time_budget.c',
   'time_zone.cc',
+  'value_example.c',
 )

@@ -3,6 +3,7 @@
 #include "base/guess.h"
 #include "base/help_text.h"
 #include "base/limits.h"
+#include "base/value_example.h"
 #include "cli/input.h"
 #include "cli/settings.h"
 #include "cli/text.h"
@@ -126,6 +127,21 @@ void options_print_help(const struct command *c) {
 
 /* -- parsing --------------------------------------------------------------------------------- */
 
+static int refuse_number(const struct cli *cli, const struct option_spec *spec, const char *value) {
+    const struct span typed = span_str(value);
+    const double min = (double)spec->min, max = (double)spec->max;
+    char example[64] = "";
+    if (spec->seconds != NULL)
+        (void)snprintf(example, sizeof example, ", such as %s",
+                       value_example(VALUE_SECONDS, typed, min, max).text);
+    else if (strcmp(spec->value, "BYTES") == 0)
+        (void)snprintf(example, sizeof example, ", such as %.0f",
+                       value_example(VALUE_BYTES, typed, min, max).number);
+    return cli_usage_error(cli, "--%s %s: must be a whole number%s from %lld to %lld%s", spec->name,
+                           value, spec->seconds != NULL ? " of seconds" : "", (long long)spec->min,
+                           (long long)spec->max, example);
+}
+
 static int store(struct cli *cli, const struct option_spec *spec, const char *value) {
     if (spec->flag != NULL) {
         *spec->flag = true;
@@ -141,10 +157,7 @@ static int store(struct cli *cli, const struct option_spec *spec, const char *va
         enum err e = spec->number != NULL ? text_number(span_str(value), spec->min, spec->max, to)
                                           : text_seconds(value, spec->min, spec->max, to);
         if (e != OK)
-            return cli_usage_error(cli, "--%s %s: must be a whole number%s from %lld to %lld%s",
-                                   spec->name, value, spec->number != NULL ? "" : " of seconds",
-                                   (long long)spec->min, (long long)spec->max,
-                                   spec->number != NULL ? "" : ", as 90 or 1m30s");
+            return refuse_number(cli, spec, value);
     }
     return -1;
 }

@@ -132,6 +132,7 @@ static void clear_reply(struct remote *r) {
 }
 
 void remote_begin(struct remote *r) {
+    r->spelling = SPELLING_NONE;
     clear_reply(r);
     r->queue[0] = '\0';
     curl_slist_free_all(r->common->next);
@@ -427,7 +428,21 @@ static bool title_says_all(const struct json *problem) {
     return span_starts_with(title, "no such ") && span_starts_with(detail, "there is no ");
 }
 
-void remote_explain_problem(const struct json *problem, struct buf *out) {
+static void add_field_error(const struct json *error, const char *before,
+                            const struct json *request, enum value_spelling spelling,
+                            struct buf *out) {
+    add_member(error, "field", before, out);
+    add_member(error, "message", " ", out);
+    /* A NUL follows each. */
+    const struct span field = reply_text(error, "field"), message = reply_text(error, "message");
+    if (field.n > 0 && message.n > 0)
+        buf_add_str(
+            out, value_advice_in(request, (const char *)field.p, (const char *)message.p, spelling)
+                     .text);
+}
+
+static void explain_problem(const struct json *problem, const struct json *request,
+                            enum value_spelling spelling, struct buf *out) {
     const struct json *status = json_get(problem, "status"), *errors = json_get(problem, "errors");
     size_t start = out->n;
     add_member(problem, "title", "", out);
@@ -439,10 +454,12 @@ void remote_explain_problem(const struct json *problem, struct buf *out) {
     if (!title_says_all(problem) &&
         !(span_equal_str(reply_text(problem, "title"), "invalid fields") && json_count(errors) > 0))
         add_member(problem, "detail", ": ", out);
-    for (size_t i = 0; json_is(errors, JSON_ARRAY) && i < json_count(errors); i++) {
-        add_member(json_at(errors, i), "field", i == 0 ? ": " : "; ", out);
-        add_member(json_at(errors, i), "message", " ", out);
-    }
+    for (size_t i = 0; json_is(errors, JSON_ARRAY) && i < json_count(errors); i++)
+        add_field_error(json_at(errors, i), i == 0 ? ": " : "; ", request, spelling, out);
+}
+
+void remote_explain_problem(const struct json *problem, struct buf *out) {
+    explain_problem(problem, NULL, SPELLING_NONE, out);
 }
 
 static bool is_memory_full(const struct remote *r) {
@@ -522,10 +539,14 @@ void remote_explain(const struct remote *r, struct buf *out) {
                    r->status);
         return;
     }
+    struct json *request = r->spelling != SPELLING_NONE
+                               ? json_parse(buf_span(&r->body), &(struct json_error){0})
+                               : NULL;
     if (json_is(r->reply, JSON_OBJECT))
-        remote_explain_problem(r->reply, out);
+        explain_problem(r->reply, request, r->spelling, out);
     else
         buf_printf(out, "%s answered %ld: is that a Nixie server?", r->server, r->status);
+    json_free(request);
     buf_add_str(out, advice(r));
 }
 

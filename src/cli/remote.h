@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "cli/context.h"
+#include "model/policy/value_advice.h"
 
 #include <curl/curl.h>
 
@@ -27,6 +28,8 @@ struct remote {
     struct buf received;
     struct json *reply; /* of the newest reply, NULL when it is no JSON */
     long status;        /* of the newest reply, 0 when there was none */
+    /* Set after remote_begin if a person wrote the body, so that a refused value gets an example in that spelling. */
+    enum value_spelling spelling;
     bool is_too_long;
     bool repeats_writes; /* set by the owner: each of its requests may safely take effect twice */
     bool is_write;       /* the newest request must not be sent twice */

@@ -77,6 +77,7 @@ core_sources += files(
   'policy/servicebus_settings.c',
   'policy/sqs_settings.c',
   'policy/units.c',
+  'policy/value_advice.c',
   'predicate/attribute_filter.c',
   'predicate/binding_filter.c',
   'predicate/message_fields.c',

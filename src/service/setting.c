@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/setting.h"
+#include "base/value_example.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -17,18 +18,45 @@ bool trouble_say(struct trouble *t, const char *format, ...) {
     return false;
 }
 
+#define WHOLE_NUMBER "must be a whole number from %" PRId64 " to %" PRId64
+
+static bool refuse_size(const char *text, int64_t low, int64_t high, int64_t example_low,
+                        struct trouble *t) {
+    return trouble_say(
+        t, WHOLE_NUMBER ", or a size such as %s", low, high,
+        value_example(VALUE_BYTES, span_str(text), (double)example_low, (double)high).text);
+}
+
 bool value_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret,
                   struct trouble *t) {
     if (setting_number(text, units, low, high, ret))
         return true;
-    return trouble_say(t, "must be a whole number from %" PRId64 " to %" PRId64 "%s", low, high,
-                       units ? "; K, M, G or T may follow" : "");
+    return units ? refuse_size(text, low, high, low, t) : trouble_say(t, WHOLE_NUMBER, low, high);
+}
+
+bool value_size_or_zero(const char *text, int64_t example_low, int64_t *ret, struct trouble *t) {
+    return setting_number(text, true, 0, INT64_MAX / 2, ret) ||
+           refuse_size(text, 0, INT64_MAX / 2, example_low, t);
+}
+
+bool value_percent(const char *text, int64_t *ret, struct trouble *t) {
+    return setting_number(text, false, 0, 100, ret) ||
+           trouble_say(t, "must be a whole number from 0 to 100, such as %.0f",
+                       100 * value_example(VALUE_SHARE, span_str(text), 0, 1).number);
+}
+
+bool value_seconds_between(const char *text, int64_t low, int64_t high, int64_t *ret_ms,
+                           struct trouble *t) {
+    if (setting_duration(span_str(text), ret_ms) == OK && *ret_ms >= low * 1000 &&
+        *ret_ms <= high * 1000)
+        return true;
+    return trouble_say(
+        t, "must be from %" PRId64 " to %" PRId64 " seconds, such as %s", low, high,
+        value_example(VALUE_SECONDS, span_str(text), (double)low, (double)high).text);
 }
 
 bool value_seconds(const char *text, int64_t high, int64_t *ret_ms, struct trouble *t) {
-    if (setting_duration(span_str(text), ret_ms) == OK && *ret_ms >= 1000 && *ret_ms <= high * 1000)
-        return true;
-    return trouble_say(t, "must be from 1 to %" PRId64 " seconds, as 30 or 1m30s", high);
+    return value_seconds_between(text, 1, high, ret_ms, t);
 }
 
 bool value_address(const char *text, char **ret_host, char **ret_port, struct trouble *t) {

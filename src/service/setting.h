@@ -43,6 +43,12 @@ bool trouble_say(struct trouble *t, const char *format, ...) __attribute__((form
 /* With units K, M, G or T may follow. */
 bool value_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret,
                   struct trouble *t);
+/* A size whose minimum, other than 0, the caller checks. A refusal's example is at least `example_low`. */
+bool value_size_or_zero(const char *text, int64_t example_low, int64_t *ret, struct trouble *t);
+/* From 0 to 100, without a percent sign. */
+bool value_percent(const char *text, int64_t *ret, struct trouble *t);
+bool value_seconds_between(const char *text, int64_t low, int64_t high, int64_t *ret_ms,
+                           struct trouble *t);
 /* From 1 s to so many. */
 bool value_seconds(const char *text, int64_t high, int64_t *ret_ms, struct trouble *t);
 /* "https://host:port", or with http, without its last slash; `has_path`: more may follow the port. */

@@ -91,7 +91,7 @@ def test_overview_groups_commands_like_the_manual():
     (["ls", "q", "--token", "a b"], "--token: the token contains a space"),
     (["ls", "q", "--token", ""], "--token: the token is empty"),
     (["enqueue", "q", "x", "--delay", "1h30"], "--delay 1h30: must be a whole number of seconds"),
-    (["enqueue", "q", "x", "--delay", "1.5s"], "as 90 or 1m30s"),
+    (["enqueue", "q", "x", "--delay", "1.5s"], "such as 2s"),
     (["show", "q", "-1"], "-1: no such option"),
     (["show", "q", "x1"], "x1: not an id"),
     (["show", "q", "9007199254740992"], "not an id"),

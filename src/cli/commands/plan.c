@@ -1,5 +1,6 @@
 /* nixie plan: what limits mean, in numbers (model/policy/plan.h). */
 #include "model/policy/plan.h"
+#include "base/value_example.h"
 
 #include "base/json_member.h"
 #include "cli/commands/commands.h"
@@ -138,14 +139,16 @@ struct plan {
     bool drops_over_length; /* a length limit removes messages without a dead letter */
 };
 
-static int wrong(const struct cli *cli, const char *option, const char *value, const char *wanted) {
-    return cli_usage_error(cli, "--%s %s: must be %s", option, value, wanted);
+static int wrong(const struct cli *cli, const char *option, const char *value, const char *wanted,
+                 const char *example) {
+    return cli_usage_error(cli, "--%s %s: must be %s, such as %s", option, value, wanted, example);
 }
 
 static int read_share(const struct cli *cli, const char *option, const char *value, double *ret) {
     if (value == NULL || parse_share(value, ret))
         return -1;
-    return wrong(cli, option, value, "a share such as 0.01, 1% or 1/100");
+    return wrong(cli, option, value, "a share from 0 to 1",
+                 value_example(VALUE_SHARE, span_str(value), 0, 1).text);
 }
 
 static int read_time(const struct cli *cli, const char *option, const char *value, double *ret_s) {
@@ -153,7 +156,9 @@ static int read_time(const struct cli *cli, const char *option, const char *valu
     if (value == NULL)
         return -1;
     if (text_milliseconds(value, 0, YEAR_MS, &ms) != OK)
-        return wrong(cli, option, value, "a time such as 200ms, 90, 90s or 5m, at most 365d");
+        return wrong(
+            cli, option, value, "a time of at most 365d",
+            value_example(VALUE_FRACTIONAL_TIME, span_str(value), 0, YEAR_MS / 1000.0).text);
     *ret_s = (double)ms / 1000;
     return -1;
 }
@@ -163,9 +168,11 @@ static int read_given(const struct cli *cli, const struct given *g, struct plan 
     struct plan_inputs *in = &plan->in;
     if (g->outage_share != NULL &&
         (!parse_share(g->outage_share, &plan->outage_share) || plan->outage_share < 0.001))
-        return wrong(cli, "outage-share", g->outage_share, "a share from 0.001 to 1");
+        return wrong(cli, "outage-share", g->outage_share, "a share from 0.001 to 1",
+                     value_example(VALUE_SHARE, span_str(g->outage_share), 0.001, 1).text);
     if (g->rate != NULL && !parse_rate(g->rate, &in->rate))
-        return wrong(cli, "rate", g->rate, "messages per second, such as 2000/s or 0.5");
+        return wrong(cli, "rate", g->rate, "messages per second",
+                     value_example(VALUE_PER_SECOND, span_str(g->rate), 0, RATE_MAX).text);
     int code = read_time(cli, "outage", g->outage, &in->outage_s);
     if (code < 0)
         code = read_time(cli, "handler", g->handler, &in->handler_s);
@@ -177,7 +184,7 @@ static int read_given(const struct cli *cli, const struct given *g, struct plan 
         return code;
     if (g->backoff != NULL && !parse_backoff(g->backoff, &in->backoff))
         return wrong(cli, "backoff", g->backoff,
-                     "fixed:TIME, exp:BASE,FACTOR,CAP or list:TIME,TIME,...");
+                     "fixed:TIME, exp:BASE,FACTOR,CAP or list:TIME,TIME,...", "exp:1s,2,1h");
     in->has_backoff = g->backoff != NULL;
     in->protects = g->protects || g->outage_share != NULL || g->suspension_s != OPTION_NOT_GIVEN;
     plan->has_policy = in->protects || g->queue != NULL;

@@ -293,6 +293,7 @@ static int change(struct remote *r, const char *queue) {
     remote_query(r, "reason", given.reason);
     if (given.etag != NULL)
         remote_header(r, "If-Match: ", given.etag);
+    r->spelling = given.policy != NULL ? SPELLING_NUMBERS : SPELLING_UNITS;
     if (given.policy != NULL)
         return put(r, queue, given.policy, given.is_sure);
     int code = settings_patch_build(r->cli, &given.sets, &r->body);

@@ -1,4 +1,5 @@
 /* nixie snooze. */
+#include "base/value_example.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -18,17 +19,22 @@ static const struct option_spec options[] = {
     OPTION_END,
 };
 
+enum { EXAMPLE_SECONDS_MAX = 30 * 86400 }; /* the longest snooze that a server allows */
+
 static int run_snooze(struct cli *cli, char **args) {
     const char *queue = args[0], *duration = args[1];
     int64_t seconds = 0;
     if (ends == (duration != NULL))
         return cli_usage_error(cli, "give either a duration, such as 2h, or --end");
     if (duration != NULL && text_seconds(duration, 0, INT32_MAX, &seconds) != OK)
-        return cli_usage_error(cli, "%s: expected a duration, such as 90m or 2h", duration);
+        return cli_usage_error(
+            cli, "%s: expected a duration, such as %s", duration,
+            value_example(VALUE_SECONDS, span_str(duration), 1, EXAMPLE_SECONDS_MAX).text);
     struct remote *r = cli->remote;
     struct json_writer w;
     remote_begin_queue(r, queue);
     buf_add_str(&r->path, "/alerts/snooze");
+    r->spelling = SPELLING_UNITS;
     json_writer_init(&w, &r->body);
     json_begin(&w, '{');
     body_put_number(&w, "seconds", seconds);

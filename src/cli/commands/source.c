@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/glob.h"
 #include "base/json_member.h"
+#include "base/value_example.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/source_letters.h"
 #include "cli/commands/source_skip.h"
@@ -17,7 +18,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { TEXT_MAX = 4096, SINCE_BYTES_MAX = 64 };
+enum { TEXT_MAX = 4096, SINCE_BYTES_MAX = 64, SINCE_EXAMPLE_SECONDS_MAX = 365 * 86400 };
 
 static struct {
     struct option_list dead, allow, live, watch, options;
@@ -197,7 +198,8 @@ static int write_definition(struct remote *r, const char *url) {
     if (given.since && !parse_since(given.since, &since_ms))
         return cli_usage_error(
             r->cli,
-            "--since must be a UTC time such as 2026-06-01 or '2026-06-01 12:00:00', an age such as 2h, or now");
+            "--since must be a UTC time such as 2026-06-01 or '2026-06-01 12:00:00', an age such as %s, or now",
+            value_example(VALUE_SECONDS, span_str(given.since), 1, SINCE_EXAMPLE_SECONDS_MAX).text);
     struct json_writer w;
     json_writer_init(&w, &r->body);
     json_begin(&w, '{');

@@ -1,6 +1,7 @@
 #include "cli/jobs/job.h"
 
 #include "base/json_member.h"
+#include "base/value_example.h"
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/text.h"
@@ -351,15 +352,17 @@ int job_check_rate(const struct cli *cli, const char *rate) {
     if (rate == NULL || strcmp(rate, "none") == 0 || parse_rate(rate, &v))
         return -1;
     return cli_usage_error(
-        cli, "--rate %s: must be messages per second, from 0.001 to 1000000, or none", rate);
+        cli, "--rate %s: must be messages per second, from 0.001 to 1000000, such as %s, or none",
+        rate, value_example(VALUE_PER_SECOND, span_str(rate), RATE_MIN, RATE_MAX).text);
 }
 
 int job_check_stop_if(const struct cli *cli, const char *stop_if) {
     double v;
     if (stop_if == NULL || strcmp(stop_if, "never") == 0 || parse_share(stop_if, &v))
         return -1;
-    return cli_usage_error(cli, "--stop-if %s: must be a share such as 5%% or 0.05, or never",
-                           stop_if);
+    const struct value_example example = value_example(VALUE_SHARE, span_str(stop_if), 0.001, 1);
+    return cli_usage_error(cli, "--stop-if %s: must be a share such as %s or %g, or never", stop_if,
+                           example.text, example.number);
 }
 
 void job_put_rate(struct json_writer *w, const char *rate) {

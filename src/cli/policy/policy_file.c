@@ -1,6 +1,5 @@
 #include "cli/policy/policy_file.h"
 
-#include "base/glob.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/input.h"
@@ -10,8 +9,10 @@
 #include "cli/text.h"
 #include "model/policy/protocol_settings.h"
 #include "model/policy/units.h"
+#include "model/policy/value_advice.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,7 +28,7 @@ static enum yaml_type type_by_name(struct span name) {
         return YAML_SECONDS;
     if (member_is_share(name))
         return YAML_SHARE;
-    if (glob_match(span_str("*_bytes"), name))
+    if (member_is_bytes(name))
         return YAML_BYTES;
     return span_is_one_of(name, switches) ? YAML_SWITCH : YAML_ANY;
 }
@@ -122,9 +123,12 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
     }
     e->protocols = json_get(e->given, "protocols");
     compile_entry(e, e->given, &errors);
-    for (unsigned i = 0; i < errors.count; i++)
-        say(r, line_of(r->file, name, errors.items[i].field), name, errors.items[i].field,
-            errors.items[i].message);
+    for (const struct field_error *x = errors.items; x < errors.items + errors.count; x++) {
+        const struct value_advice advice = value_advice_in(v, x->field, x->message, SPELLING_UNITS);
+        char message[sizeof x->message + sizeof advice.text];
+        snprintf(message, sizeof message, "%s%s", x->message, advice.text);
+        say(r, line_of(r->file, name, x->field), name, x->field, message);
+    }
     return true;
 }
 

@@ -28,6 +28,7 @@ int source_put(struct remote *r, const char *name, const struct json *definition
     remote_query(r, "dry_run", is_dry_run ? "true" : NULL);
     remote_query(r, "reason", reason);
     json_dump(definition, &r->body);
+    r->spelling = SPELLING_UNITS;
     return remote_call(r, "PUT", name);
 }
 

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "base/value_example.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/text.h"
@@ -413,7 +414,10 @@ static int run(struct work *w) {
 static int read_delay(const struct cli *cli, const char *text, int64_t *ret_ms) {
     if (text == NULL || text_milliseconds(text, 0, WORK_RETRY_NOW_DELAY_MAX_MS, ret_ms) == OK)
         return -1;
-    return cli_usage_error(cli, "--retry-now-delay %s: must be from 0 to 1h, as 200ms or 5s", text);
+    return cli_usage_error(cli, "--retry-now-delay %s: must be from 0 to 1h, such as %s", text,
+                           value_example(VALUE_FRACTIONAL_TIME, span_str(text), 0,
+                                         WORK_RETRY_NOW_DELAY_MAX_MS / 1000.0)
+                               .text);
 }
 
 static struct work work = {

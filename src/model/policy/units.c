@@ -15,6 +15,10 @@ bool member_is_share(struct span name) {
     return span_is_one_of(name, names);
 }
 
+bool member_is_bytes(struct span name) {
+    return glob_match(span_str("*_bytes"), name);
+}
+
 bool seconds_to_json(struct span text, struct buf *out) {
     int64_t ms;
     /* A number in quotes stays an error. */

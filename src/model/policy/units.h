@@ -6,6 +6,7 @@
 
 bool member_is_seconds(struct span name);
 bool member_is_share(struct span name);
+bool member_is_bytes(struct span name);
 
 /* Each appends the value as a JSON number, or returns false if the text is no such value. */
 bool seconds_to_json(struct span text, struct buf *out);

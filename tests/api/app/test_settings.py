@@ -76,7 +76,7 @@ def test_files_as_people_save_them(conf, text):
     ("help", ":1: help cannot be set in a file"),
     ("config = other", ":1: config cannot be set in a file"),
     ("token = two words", ":1: token: the token contains a space"),
-    ("idle-timeout = 30 minutes", ":1: idle-timeout 30 minutes: must be from 1 to 86400 seconds, as 30 or 1m30s"),
+    ("idle-timeout = 30 minutes", ":1: idle-timeout 30 minutes: must be from 1 to 86400 seconds, such as 30m"),
 ])
 def test_what_is_wrong_is_told_with_its_place(conf, text, said):
     path = conf(text)
