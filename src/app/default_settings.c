@@ -5,6 +5,7 @@
 #include "cli/policy/settings_patch.h"
 #include "model/policy/resolve.h"
 #include "model/policy/units.h"
+#include "model/policy/value_advice.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -229,7 +230,9 @@ static bool report_error(const struct settings *s, const struct field_error *err
     for (const struct setting *row = default_rows(); row->name != NULL; row++) {
         const struct given *g = given_of(s, row->name);
         if (g != NULL && strncmp(error->field, path_of(row), strlen(path_of(row))) == 0) {
-            (void)trouble_say(t, "%s", error->message);
+            (void)trouble_say(
+                t, "%s%s", error->message,
+                value_advice(error->field, error->message, span_str(g->text), SPELLING_UNITS).text);
             return settings_place_error(s, g, t);
         }
     }
