@@ -1,5 +1,6 @@
 #include "alerts/routing.h"
 
+#include "base/encoding.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 
@@ -49,6 +50,14 @@ static struct json *parse_setting(struct span text, struct field_errors *errors)
 
 /* -- pager and chat -------------------------------------------------------------------------- */
 
+/* What follows "FORMAT:", without white space and one pair of quotes around it. */
+static struct span trim_target(struct span text) {
+    text = encoding_trim(text);
+    const bool is_quoted =
+        text.n >= 2 && (text.p[0] == '"' || text.p[0] == '\'') && text.p[text.n - 1] == text.p[0];
+    return is_quoted ? span_of(text.p + 1, text.n - 2) : text;
+}
+
 /* Returns the receiver as a JSON object whose members are not checked yet, or NULL with an error. */
 static struct json *parse_receiver(struct span text, struct field_errors *errors) {
     if (span_starts_with(text, "{"))
@@ -67,7 +76,7 @@ static struct json *parse_receiver(struct span text, struct field_errors *errors
     json_begin(&w, '{');
     member_put_text(&w, "format", format);
     member_put_text(&w, choice == ALERT_PAGERDUTY ? "routing_key" : "url",
-                    span_of(colon + 1, text.n - format.n - 1));
+                    trim_target(span_of(colon + 1, text.n - format.n - 1)));
     json_end(&w, '}');
     struct json *receiver = parse_setting(buf_span(&object), errors);
     buf_release(&object);

@@ -1,6 +1,9 @@
 #include "app/alert_settings.h"
 
 #include "base/json_member.h"
+#include "model/policy/value_advice.h"
+
+#include <string.h>
 
 enum {
     SET_PAGER,
@@ -17,13 +20,13 @@ const struct setting alert_rows[] = {
     {.name = "pager",
      .value = "FORMAT:TARGET",
      .id = SET_PAGER,
-     .traits = SETTING_LIVE | SETTING_SECRET,
+     .traits = SETTING_LIVE | SETTING_SECRET | SETTING_RECEIVER,
      .otherwise = "none",
      .help = "receiver of missed objectives and the server's problems, such as pagerduty:KEY"},
     {.name = "chat",
      .value = "FORMAT:TARGET",
      .id = SET_CHAT,
-     .traits = SETTING_LIVE | SETTING_SECRET,
+     .traits = SETTING_LIVE | SETTING_SECRET | SETTING_RECEIVER,
      .otherwise = "none",
      .help =
          "receiver of unhealthy queues, new causes and the server's problems, such as slack:URL"},
@@ -74,15 +77,38 @@ bool alert_settings_set(struct alerts_settings *s, int id, const char *text, str
     }
 }
 
-static bool refuse(const char *setting, const struct field_error *e, struct trouble *t) {
-    return trouble_say(t, "--%s: %s%s%s", setting, e->field, e->field[0] != '\0' ? " " : "",
-                       e->message);
+#define ALERTS_EXAMPLE "[{\"kind\":\"unhealthy\",\"url\":\"https://example.com/alerts\"}]"
+
+/* Has the format that the text mentions, and nothing else of it. */
+static const char *receiver_example(const char *text) {
+    if (strcasestr(text, "slack") != NULL)
+        return "slack:https://hooks.slack.com/services/T000/B000/XXXX";
+    if (strcasestr(text, "teams") != NULL)
+        return "teams:https://example.com/workflows/XXXX";
+    if (strcasestr(text, "pagerduty") == NULL &&
+        (strcasestr(text, "json") != NULL || strstr(text, "://") != NULL))
+        return "json:https://example.com/alerts";
+    return "pagerduty:0123456789abcdef0123456789abcdef";
+}
+
+/* Describes an error in the text of a setting. A number in its JSON gets an example of its own. */
+static bool refuse(const struct field_error *e, const char *text, const char *example,
+                   struct trouble *t) {
+    struct json *document = json_parse(span_str(text), &(struct json_error){0});
+    const char *index = strchr(e->field, '['); /* the array itself is the document */
+    const struct value_advice advice =
+        value_advice_in(document, index != NULL ? index : e->field, e->message, SPELLING_NUMBERS);
+    json_free(document);
+    const bool has_advice = advice.text[0] != '\0';
+    return trouble_say(t, "%s%s%s%s%s", e->field, e->field[0] != '\0' ? " " : "", e->message,
+                       has_advice ? advice.text : "; write a value such as ",
+                       has_advice ? "" : example);
 }
 
 bool alert_receiver_check(enum receiver_role role, const char *text, struct trouble *t) {
     struct field_errors errors = {0};
     receiver_check(role, span_str(text), &errors);
-    return errors.count == 0 || refuse(receiver_role_name(role), &errors.items[0], t);
+    return errors.count == 0 || refuse(&errors.items[0], text, receiver_example(text), t);
 }
 
 /* The shortest form of an alert's receiver, without its secrets. */
@@ -112,8 +138,8 @@ static bool refuse_both_kinds(const struct alerts_settings *s, struct trouble *t
     const char *lines[RECEIVER_ROLES] = {0};
     suggest_receivers(s->defaults, lines);
     suggest_receivers(s->server, lines);
-    return trouble_say(
-        t,
+    return trouble_about(
+        t, s->defaults.n > 0 ? "alerts-default" : "alerts-server",
         "%s cannot be combined with %s. Name the receivers with these two lines instead, which "
         "cover both the queues and the server: \"pager = %s\" and \"chat = %s\"",
         s->server.n == 0     ? "alerts-default"
@@ -124,14 +150,19 @@ static bool refuse_both_kinds(const struct alerts_settings *s, struct trouble *t
         lines[RECEIVER_CHAT] != NULL ? lines[RECEIVER_CHAT] : "FORMAT:TARGET");
 }
 
-bool alert_settings_check(const struct alerts_settings *s, struct trouble *t) {
+bool alert_settings_check(const struct alerts_settings *s, const struct settings *settings,
+                          struct trouble *t) {
     const bool is_mixed = s->receivers[RECEIVER_PAGER].n + s->receivers[RECEIVER_CHAT].n > 0 &&
                           s->defaults.n + s->server.n > 0;
     struct alerts_settings checked = *s;
     checked.allows_private |= is_mixed; /* the lines that replace them need no `alerts-private` */
     struct field_errors errors = {0};
     const char *invalid = alerts_check_settings(&checked, &errors);
-    if (invalid != NULL)
-        return refuse(invalid, &errors.items[0], t);
-    return !is_mixed || refuse_both_kinds(s, t);
+    if (invalid == NULL)
+        return !is_mixed || refuse_both_kinds(s, t);
+    const struct given *g = settings_next(settings, settings_find(settings, invalid), NULL);
+    const bool is_receiver = g->row->setting->traits & SETTING_RECEIVER;
+    (void)refuse(&errors.items[0], g->text,
+                 is_receiver ? receiver_example(g->text) : ALERTS_EXAMPLE, t);
+    return settings_place_error(settings, g, t);
 }

@@ -453,9 +453,10 @@ static void set_payload_limits(struct config *c) {
 static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t) {
     set_payload_limits(c);
     if (!c->tls_cert != !c->tls_key)
-        return trouble_say(t, "--tls-cert and --tls-key must be set together");
+        return trouble_about(t, c->tls_cert != NULL ? "tls-cert" : "tls-key",
+                             "--tls-cert and --tls-key must be set together");
     if (!default_settings_finish(&c->defaults, c->settings, t) ||
-        !alert_settings_check(&c->alerts, t))
+        !alert_settings_check(&c->alerts, c->settings, t))
         return false;
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,
@@ -467,9 +468,10 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
         !cluster_check(&c->cluster, c->token != NULL || c->insecure, t))
         return false;
     if ((int64_t)c->limits.payload_bytes_max + LIMIT_AROUND_PAYLOAD > c->segment_bytes)
-        return trouble_say(
-            t, "--payload-max %zu does not fit a segment of %" PRId64 " bytes (--segment-bytes)",
-            c->limits.payload_bytes_max, c->segment_bytes);
+        return trouble_about(t, "segment-bytes",
+                             "--payload-max %zu does not fit a segment of %" PRId64
+                             " bytes (--segment-bytes)",
+                             c->limits.payload_bytes_max, c->segment_bytes);
     return true;
 }
 
@@ -570,6 +572,7 @@ struct config *config_read(struct fronts *fronts, int argc, char **argv, struct 
         ok = fill(c, fronts, t) && preflight_new_log(c, t);
     if (ok)
         return c;
+    settings_add_place(c->settings, t);
     fronts_free(fronts);
     config_free(c);
     return NULL;
@@ -587,6 +590,7 @@ struct config *config_read_again(const struct config *running, struct fronts *fr
     }
     if (ok)
         return c;
+    settings_add_place(c->settings, t);
     fronts_free(fronts);
     config_free(c);
     return NULL;

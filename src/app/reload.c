@@ -12,7 +12,10 @@ bool reload_open_tls(const struct config *c, struct tls_context **ret_tls, struc
     char error[256];
     *ret_tls =
         c->tls_cert != NULL ? tls_context_new(c->tls_cert, c->tls_key, error, sizeof error) : NULL;
-    return *ret_tls != NULL || c->tls_cert == NULL || trouble_say(t, "TLS: %s", error);
+    return *ret_tls != NULL || c->tls_cert == NULL ||
+           trouble_about(t,
+                         span_starts_with(span_str(error), TLS_KEY_ERROR) ? "tls-key" : "tls-cert",
+                         "TLS: %s", error);
 }
 
 void reload_discard(struct reload *r) {
@@ -37,8 +40,10 @@ static void work(struct loop_aside *aside) {
     struct reload *r = (struct reload *)(void *)aside;
     r->tls = NULL;
     r->config = config_read_again(r->running, &r->fronts, r->argc, r->argv, &r->trouble);
-    if (r->config != NULL && !load_certificate(r))
+    if (r->config != NULL && !load_certificate(r)) {
+        settings_add_place(r->config->settings, &r->trouble);
         reload_discard(r);
+    }
 }
 
 static void note_result(struct reload *r) {

@@ -383,11 +383,16 @@ static bool open_log(struct serve *v) {
     return true;
 }
 
+static void log_setting_error(const struct serve *v, struct trouble *t) {
+    settings_add_place(v->config->settings, t);
+    log_error("%s", t->text);
+}
+
 static bool open_tls(struct serve *v) {
     struct trouble t;
     bool ok = reload_open_tls(v->config, &v->tls, &t);
     if (!ok)
-        log_error("%s", t.text);
+        log_setting_error(v, &t);
     else if (!preflight_certificate(v->config, v->tls, &t))
         log_warn("%s", t.text);
     v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
@@ -398,7 +403,7 @@ static bool has_large_segments(const struct serve *v) {
     struct trouble t;
     bool ok = preflight_payload(v->config, log_frame_bytes_max(v->service.log), &t);
     if (!ok)
-        log_error("%s", t.text);
+        log_setting_error(v, &t);
     return ok;
 }
 

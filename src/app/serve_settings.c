@@ -111,8 +111,10 @@ static bool check_settings(struct serve *v, struct trouble *t) {
 int serve_check(struct serve *v) {
     struct trouble t;
     bool ok = v->config->settings->asks_for_help || check_settings(v, &t);
-    if (!ok)
+    if (!ok) {
+        settings_add_place(v->config->settings, &t);
         fprintf(stderr, "nixie serve: %s\n", t.text);
+    }
     tls_context_free(v->tls);
     fronts_free(&v->fronts);
     config_free(v->config);

@@ -125,12 +125,12 @@ static bool configure(SSL_CTX *ssl, const char *cert_file, const char *key_file,
         return false;
     }
     if (SSL_CTX_use_PrivateKey_file(ssl, key_file, SSL_FILETYPE_PEM) != 1) {
-        say(error, error_bytes, "cannot use key", key_file);
+        say(error, error_bytes, TLS_KEY_ERROR, key_file);
         return false;
     }
     /* OpenSSL has one slot per key type, so the call above accepts a key of another type. */
     if (SSL_CTX_check_private_key(ssl) != 1) {
-        snprintf(error, error_bytes, "cannot use key %s: it does not match certificate %s",
+        snprintf(error, error_bytes, TLS_KEY_ERROR " %s: it does not match certificate %s",
                  key_file, cert_file);
         ERR_clear_error();
         return false;

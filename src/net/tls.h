@@ -10,6 +10,8 @@
 
 struct tls_context;
 
+#define TLS_KEY_ERROR "cannot use key" /* begins each error that is about the key file */
+
 /* A server's certificate chain and key, PEM files (the key without a passphrase); TLS 1.2 or newer.
  * NULL and a message in `error` on failure. Sessions that still live keep what they need of it. */
 struct tls_context *tls_context_new(const char *cert_file, const char *key_file, char *error,

@@ -4,18 +4,53 @@
 #include "base/setting.h"
 #include "base/value_example.h"
 
+#include <getopt.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+__attribute__((format(printf, 4, 0))) static void describe(struct trouble *t, const char *setting,
+                                                           const void *value, const char *format,
+                                                           va_list args) {
+    (void)vsnprintf(t->text, sizeof t->text, format, args);
+    t->setting = setting;
+    t->value = value;
+}
+
 bool trouble_say(struct trouble *t, const char *format, ...) {
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(t->text, sizeof t->text, format, args);
+    describe(t, NULL, NULL, format, args);
     va_end(args);
     return false;
+}
+
+bool trouble_about(struct trouble *t, const char *setting, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    describe(t, setting, NULL, format, args);
+    va_end(args);
+    return false;
+}
+
+bool trouble_about_value(struct trouble *t, const void *value, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    describe(t, NULL, value, format, args);
+    va_end(args);
+    return false;
+}
+
+char *option_value_join(int argc, char **argv) {
+    const size_t n = strlen(optarg);
+    const bool is_split = n > 0 && optarg[n - 1] == ':' && optind < argc && argv[optind][0] != '-';
+    const char *rest = is_split ? argv[optind++] : "";
+    const size_t bytes = n + strlen(rest) + 1;
+    char *value = mem_alloc(bytes);
+    snprintf(value, bytes, "%s%s", optarg, rest);
+    return value;
 }
 
 #define WHOLE_NUMBER "must be a whole number from %" PRId64 " to %" PRId64

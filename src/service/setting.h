@@ -17,6 +17,7 @@ enum setting_trait {
     SETTING_OPTION_ONLY = 32, /* neither in a file nor in the environment */
     SETTING_GRANT =
         64, /* empty if a comment may have cut it short, which could admit other people */
+    SETTING_RECEIVER = 128, /* FORMAT:TARGET; see option_value_join */
 };
 
 struct setting {
@@ -33,10 +34,23 @@ struct setting {
 /* What is wrong, in words that follow the setting and its value: "must be a directory". */
 struct trouble {
     char text[512];
+    /* After all settings were read: what a whole sentence is about, for settings_add_place. Both may be NULL. */
+    const char *setting;
+    const void
+        *value; /* points into the text that was given, and so tells repeated settings apart */
 };
 
 /* Returns false, always. */
 bool trouble_say(struct trouble *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same, and sets `setting` or `value`. */
+bool trouble_about(struct trouble *t, const char *setting, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+bool trouble_about_value(struct trouble *t, const void *value, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* For the option that getopt has just read. A shell splits `--chat slack: URL` into two arguments, so if the value ends with a colon, this
+ * takes the next one too. The caller frees the result. */
+char *option_value_join(int argc, char **argv);
 
 /* -- values: all return false when `t` says what is wrong ------------------------------------- */
 

@@ -142,6 +142,28 @@ bool settings_place_error(const struct settings *s, const struct given *g, struc
     return false;
 }
 
+static bool is_subject(const struct given *g, const struct trouble *t) {
+    if (t->value != NULL)
+        return g->text != NULL && (uintptr_t)t->value - (uintptr_t)g->text <= strlen(g->text);
+    return t->setting != NULL && g->holds && strcmp(g->row->setting->name, t->setting) == 0;
+}
+
+void settings_add_place(const struct settings *s, struct trouble *t) {
+    size_t i = 0;
+    while (i < s->given_count && !is_subject(&s->given[i], t))
+        i++;
+    if (i == s->given_count)
+        return;
+    const struct given *g = &s->given[i];
+    const struct trouble error = *t;
+    char variable[SETTINGS_FILE_NAME + 8];
+    name_in_environment(g->row->setting, variable, sizeof variable);
+    if (g->source == SOURCE_FILE)
+        (void)trouble_say(t, "%s:%u: %s", s->file, g->line, error.text);
+    else if (g->source == SOURCE_ENVIRONMENT)
+        (void)trouble_say(t, "%s (from %s in the environment)", error.text, variable);
+}
+
 /* -- the environment ------------------------------------------------------------------------- */
 
 /* The client's, and what Kubernetes sets for a service of our name. */
@@ -211,7 +233,9 @@ static bool refuse_option(const struct settings *s, const char *argument, struct
     const char *start = argument + strspn(argument, "-");
     const struct span name = span_of(start, strcspn(start, "="));
     const struct setting *nearest = nearest_setting(s, name);
-    (void)trouble_say(t, "%s: unknown option or missing value; see --help", argument);
+    /* What follows = may be a secret. */
+    (void)trouble_say(t, "%.*s: unknown option or missing value; see --help",
+                      (int)strcspn(argument, "="), argument);
     return nearest != NULL && !span_equal_str(name, nearest->name) &&
            add_suggestion(t, "--", nearest->name);
 }
@@ -235,9 +259,15 @@ static bool read_options(struct settings *s, int argc, char **argv, struct troub
             s->asks_for_help = true;
             return true;
         }
-        give(s, &(struct given){.row = row,
-                                .text = optarg != NULL ? mem_strdup(optarg) : NULL,
-                                .source = SOURCE_OPTION});
+        const unsigned traits = row->setting->traits;
+        char *text = traits & SETTING_RECEIVER ? option_value_join(argc, argv)
+                     : optarg != NULL          ? mem_strdup(optarg)
+                                               : NULL;
+        give(s, &(struct given){.row = row, .text = text, .source = SOURCE_OPTION});
+        /* That argument is probably a part of the secret, so it is not shown. */
+        if (traits & (SETTING_SECRET | SETTING_PASSWORD) && optind < argc && argv[optind][0] != '-')
+            return trouble_say(t, "--%s: unexpected argument after its value; write --%s '%s'",
+                               row->setting->name, row->setting->name, row->setting->value);
     }
     return optind == argc || trouble_say(t, "%s: unexpected argument; see --help", argv[optind]);
 }

@@ -22,11 +22,13 @@
 #include <fcntl.h>
 #include <getopt.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 #include <unistd.h>
 
 struct init {
     const char *directory, *host, *tls_cert, *tls_key; /* as given, or NULL */
+    char *receivers[RECEIVER_ROLES];                   /* own the texts in `setup` */
     bool asks_for_help;
     struct setup setup;
     struct system system;
@@ -88,6 +90,8 @@ static bool read_arguments(struct init *n, int argc, char **argv) {
         if (*texts[i] != NULL || optarg[0] == '\0')
             return init_fail("--%s %s", options[i].name,
                              *texts[i] != NULL ? "is given twice" : "is empty");
+        if (i < RECEIVER_ROLES) /* they come first, in the order of their roles */
+            optarg = n->receivers[i] = option_value_join(argc, argv);
         *texts[i] = optarg;
     }
     n->directory = argv[optind];
@@ -104,7 +108,8 @@ static bool read_arguments(struct init *n, int argc, char **argv) {
 
 static bool check_receiver(enum receiver_role role, const char *text) {
     struct trouble t;
-    return text == NULL || alert_receiver_check(role, text, &t) || init_fail("%s", t.text);
+    return text == NULL || alert_receiver_check(role, text, &t) ||
+           init_fail("--%s: %s", receiver_role_name(role), t.text);
 }
 
 static bool choose_paths(struct init *n) {
@@ -383,21 +388,25 @@ static int run(struct init *n, const char *program) {
     return 0;
 }
 
-int init_main(int argc, char **argv) {
-    struct init n = {0};
+static int run_with_arguments(struct init *n, int argc, char **argv) {
     char program[PATH_MAX];
-    if (!read_arguments(&n, argc - 1, argv + 1))
+    if (!read_arguments(n, argc - 1, argv + 1))
         return 2;
-    if (n.asks_for_help) {
+    if (n->asks_for_help) {
         print_help();
         return 0;
     }
     const bool is_path = strchr(argv[0], '/') != NULL;
     if (is_path && !path_make_absolute(argv[0], program))
         return 1;
-    buf_init(&n.existing, SIZE_MAX);
-    buf_init(&n.lines, SIZE_MAX);
-    const int status = run(&n, is_path ? program : argv[0]);
+    return run(n, is_path ? program : argv[0]);
+}
+
+int init_main(int argc, char **argv) {
+    struct init n = {.existing.max = SIZE_MAX, .lines.max = SIZE_MAX};
+    const int status = run_with_arguments(&n, argc, argv);
+    for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++)
+        free(n.receivers[role]);
     buf_release(&n.existing);
     buf_release(&n.lines);
     changes_release(&n.changes);

@@ -164,14 +164,14 @@ bool sqs_settings_check(void *settings, const struct common_settings *common, st
     for (unsigned i = 0; i < s->key_count; i++) {
         const struct access_key *k = &s->keys[i];
         if (i > 0 && compare(k - 1, k) == 0)
-            return trouble_say(t, "--sqs-key %.*s:...: is given twice", (int)k->id.n,
-                               (const char *)k->id.p);
+            return trouble_about_value(t, k->id.p, "--sqs-key %.*s:...: is given twice",
+                                       (int)k->id.n, (const char *)k->id.p);
         if (!identity_exists(s->who, k->user))
-            return trouble_say(t,
-                               "--sqs-key %.*s:...: there is no user '%.*s': --amqp-user names "
-                               "the users, and KEY:SECRET:USER assigns the key",
-                               (int)k->id.n, (const char *)k->id.p, (int)k->user.n,
-                               (const char *)k->user.p);
+            return trouble_about_value(
+                t, k->id.p,
+                "--sqs-key %.*s:...: there is no user '%.*s': --amqp-user names "
+                "the users, and KEY:SECRET:USER assigns the key",
+                (int)k->id.n, (const char *)k->id.p, (int)k->user.n, (const char *)k->user.p);
     }
     return true;
 }
