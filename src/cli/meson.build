@@ -11,6 +11,7 @@ core_sources += files(
   'remote.c',
   'servers.c',
   'settings.c',
+  'suggested_command.c',
   'text.c',
   'titles.c',
   'when.c',

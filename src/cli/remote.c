@@ -6,6 +6,7 @@
 #include "cli/servers.h"
 #include "cli/settings.h"
 #include "cli/sleep.h"
+#include "cli/suggested_command.h"
 #include "cli/text.h"
 
 #include <assert.h>
@@ -550,8 +551,8 @@ void remote_explain(const struct remote *r, struct buf *out) {
     buf_add_str(out, advice(r));
 }
 
-/* What there is instead of a queue that is not there. */
-static void add_near_queue(const struct cli *cli, const char *queue, struct buf *out) {
+/* What there is instead of a queue that is not there. Returns true if there is a similar name. */
+static bool add_near_queue(const struct cli *cli, const char *queue, struct buf *out) {
     struct remote r;
     struct guess guess;
     remote_init(&r, cli);
@@ -574,7 +575,9 @@ static void add_near_queue(const struct cli *cli, const char *queue, struct buf 
     } else {
         buf_add_str(out, "; nixie queues lists the existing queues");
     }
+    const bool is_found = best != NULL;
     remote_release(&r);
+    return is_found;
 }
 
 int remote_check(const struct remote *r, const char *what) {
@@ -583,11 +586,14 @@ int remote_check(const struct remote *r, const char *what) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     remote_explain(r, &text);
-    if (r->queue[0] != '\0' && span_equal_str(reply_text(r->reply, "title"), "no such queue"))
-        add_near_queue(r->cli, r->queue, &text);
+    const bool is_missing =
+        r->queue[0] != '\0' && span_equal_str(reply_text(r->reply, "title"), "no such queue");
+    const bool is_misspelled = is_missing && add_near_queue(r->cli, r->queue, &text);
     cli_error(r->cli, "%s%s%.*s", what != NULL ? what : "", what != NULL ? ": " : "", (int)text.n,
               (const char *)text.p);
     buf_release(&text);
+    if (is_missing && !is_misspelled && r->may_name_new_queue)
+        command_suggest_creating(r->cli, r->queue);
     return remote_is_success(r) || r->is_too_long ? CLI_FAILED : remote_exit_code(r->status);
 }
 

@@ -30,6 +30,8 @@ struct remote {
     long status;        /* of the newest reply, 0 when there was none */
     /* Set after remote_begin if a person wrote the body, so that a refused value gets an example in that spelling. */
     enum value_spelling spelling;
+    /* Set by the owner: if the queue is missing and no name is similar, the error says how to create it. */
+    bool may_name_new_queue;
     bool is_too_long;
     bool repeats_writes; /* set by the owner: each of its requests may safely take effect twice */
     bool is_write;       /* the newest request must not be sent twice */

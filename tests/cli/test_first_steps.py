@@ -46,7 +46,7 @@ def test_set_suggests_a_name(cli, typed, meant):
 
 def test_set_says_how_to_create_the_queue(cli):
     done = cli.run("queues", cli.queue, "--set", "protect=true")
-    assert done.returncode == 4 and "echo '{}' | nixie queues QUEUE --put -" in done.stderr
+    assert done.returncode == 4 and f"echo '{{}}' | nixie queues {cli.queue} --put -" in done.stderr
     assert cli.run("queues", cli.queue, "--put", "-", stdin=b"{}\n").returncode == 0
     assert cli.run("queues", cli.queue, "--set", "protect=true").returncode == 0
 

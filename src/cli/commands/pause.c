@@ -32,6 +32,7 @@ static const char *reason;
 static const struct option_spec options[] = {OPTION_REASON(&reason), OPTION_END};
 
 static int run_pause(struct cli *cli, char **args) {
+    cli->remote->may_name_new_queue = cli->command == &pause_command;
     return change(cli->remote, args[0], reason);
 }
 

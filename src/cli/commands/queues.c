@@ -14,6 +14,7 @@
 #include "cli/shared/queue_details.h"
 #include "cli/shared/queue_state.h"
 #include "cli/shared/queue_walk.h"
+#include "cli/suggested_command.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -276,7 +277,7 @@ static const struct option_spec options[] = {
 
 static void explain_refused_settings(const struct remote *r) {
     if (span_equal_str(reply_text(r->reply, "title"), "no such queue"))
-        cli_note(r->cli, "to create the queue: echo '{}' | nixie queues QUEUE --put -");
+        command_suggest_creating(r->cli, r->queue);
     const struct json *errors = json_get(r->reply, "errors");
     for (size_t i = 0; json_is(errors, JSON_ARRAY) && i < json_count(errors); i++) {
         const struct span field = reply_text(json_at(errors, i), "field"); /* a NUL follows it */

@@ -67,8 +67,10 @@ static int check(const struct cli *cli) {
     if (code < 0 && given.hold && given.sample == 0)
         cli_note(cli, "warning: --hold has no effect with --sample 0");
     /* The server's "no such queue" does not say which of the two it means. */
+    cli->remote->may_name_new_queue = true;
     if (code < 0)
         code = remote_check_queue(cli->remote, given.to);
+    cli->remote->may_name_new_queue = false;
     return code;
 }
 

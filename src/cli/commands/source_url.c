@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "cli/cli.h"
+#include "cli/suggested_command.h"
 #include "cli/text.h"
 #include "model/outbox/url.h"
 
@@ -66,31 +67,17 @@ static bool correct_url(struct correction *c, const char *url) {
     return c->is_changed;
 }
 
-static void add_argument(struct buf *out, const char *flag, struct span value) {
-    buf_printf(out, " %s", flag);
-    text_add_shell_word(value, out);
-}
-
-/* Without --token, whose value must not be printed. */
-static void add_server_options(struct buf *out, const struct cli *cli) {
-    if (cli->given_server != NULL)
-        add_argument(out, "--server ", span_str(cli->given_server));
-    if (cli->given_token_file != NULL)
-        add_argument(out, "--token-file ", span_str(cli->given_token_file));
-    if (cli->given_cacert != NULL)
-        add_argument(out, "--cacert ", span_str(cli->given_cacert));
-}
-
 static void print_advice(const struct cli *cli, const struct outbox_command *command,
                          struct correction *c) {
     struct buf line = {.max = SIZE_MAX}, secret = {.max = SIZE_MAX};
-    add_argument(&line, "", span_str(command->name));
-    add_argument(&line, "", buf_span(&c->url));
-    add_argument(&line, "--outbox ", span_str(command->table != NULL ? command->table : "TABLE"));
+    command_add_argument(&line, "", span_str(command->name));
+    command_add_argument(&line, "", buf_span(&c->url));
+    command_add_argument(&line, "--outbox ",
+                         span_str(command->table != NULL ? command->table : "TABLE"));
     for (size_t i = 0; i < command->allow->n; i++)
-        add_argument(&line, "--allow ", span_str(command->allow->items[i]));
+        command_add_argument(&line, "--allow ", span_str(command->allow->items[i]));
     for (size_t i = 0; i < command->options->n; i++) {
-        add_argument(&line, "--option ", span_str(command->options->items[i]));
+        command_add_argument(&line, "--option ", span_str(command->options->items[i]));
         for (size_t s = 0; s < SECRET_COUNT; s++)
             c->needs_secret[s] &= !has_name(command->options->items[i], secrets[s].option);
     }
@@ -104,7 +91,7 @@ static void print_advice(const struct cli *cli, const struct outbox_command *com
         buf_printf(&line, " --option %s=", secrets[s].option);
         text_add_shell_word(buf_span(&secret), &line);
     }
-    add_server_options(&line, cli);
+    command_add_server_options(&line, cli);
     cli_error(cli, "with a corrected URL, run: nixie source add%.*s%s%s", (int)line.n, line.p,
               command->replaces ? " --replace" : "", command->is_dry_run ? " --dry-run" : "");
     buf_release(&secret);
