@@ -122,11 +122,16 @@ static bool read_legacy_objectives(const char *text, struct buf *out, struct tro
     json_free(given);
     struct field_errors errors = {0};
     objectives_check(value, &errors);
-    if (errors.count == 0)
+    if (errors.count == 0) {
         json_dump_exact(value, out);
+    } else {
+        const struct field_error *e = &errors.items[0];
+        const char *dot = strchr(e->field, '.'), *member = dot != NULL ? dot + 1 : e->field;
+        (void)trouble_say(t, "%s %s%s", e->field, e->message,
+                          value_advice_in(value, member, e->message, SPELLING_UNITS).text);
+    }
     json_free(value);
-    return errors.count == 0 ||
-           trouble_say(t, "%s %s", errors.items[0].field, errors.items[0].message);
+    return errors.count == 0;
 }
 
 /* Appends the member of a policy document for which a legacy setting stands. */

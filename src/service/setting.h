@@ -36,8 +36,8 @@ struct trouble {
     char text[512];
     /* After all settings were read: what a whole sentence is about, for settings_add_place. Both may be NULL. */
     const char *setting;
-    const void
-        *value; /* points into the text that was given, and so tells repeated settings apart */
+    /* Points into the text that was given, and so tells repeated settings apart. */
+    const void *value;
 };
 
 /* Returns false, always. */

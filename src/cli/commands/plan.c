@@ -1,8 +1,8 @@
 /* nixie plan: what limits mean, in numbers (model/policy/plan.h). */
 #include "model/policy/plan.h"
-#include "base/value_example.h"
 
 #include "base/json_member.h"
+#include "base/value_example.h"
 #include "cli/commands/commands.h"
 #include "cli/input.h"
 #include "cli/options.h"
