@@ -12,13 +12,15 @@ enum { TYPED_BYTES_MAX = 64, NAMES_MAX = 5, HOUR = 3600, DAY = 24 * HOUR };
 #define DIGITS "0123456789"
 #define NUMBER_MAX 1e15 /* so that its milliseconds fit into 64 bits */
 
-/* The first name is the accepted one. Each table is in falling order, and ends with a row without a name. */
+/* Examples use the first name. Each table is in falling order, and ends with a row without a name. */
 struct unit {
     double factor;
     const char *names[NAMES_MAX + 1];
 };
 
 static const struct unit time_units[] = {
+    {365 * DAY, {"y", "yr", "year"}},
+    {30 * DAY, {"mo", "month"}},
     {7 * DAY, {"w", "wk", "week"}},
     {DAY, {"d", "day"}},
     {HOUR, {"h", "hr", "hour"}},
@@ -56,12 +58,16 @@ static bool is_at_end(const char *at) {
     return at[strspn(at, " ")] == '\0';
 }
 
+/* A comma is a decimal point, unless three digits follow it: "1,500" has two meanings. */
 static double take_number(const char **at) {
     skip_spaces(at);
     char digits[TYPED_BYTES_MAX], *end;
-    const int n = (int)strspn(*at, DIGITS ".");
+    const int n = (int)strspn(*at, DIGITS ".,");
     snprintf(digits, sizeof digits, "%.*s", n, *at);
     *at += n;
+    char *comma = strchr(digits, ',');
+    if (comma != NULL && strspn(comma + 1, DIGITS) != 3)
+        *comma = '.';
     const double number = strtod(digits, &end);
     return n > 0 && *end == '\0' ? number : (double)NAN;
 }
@@ -85,7 +91,10 @@ static double take_unit(const char **at, const struct unit *units) {
 
 /* "90", "2 days", "1h 30m" or "PT5M" */
 static double read_seconds(const char *at) {
-    (void)skip_word(&at, "PT");
+    const bool is_iso = skip_word(&at, "PT");
+    const char *m = strchr(at, 'M');
+    if (!is_iso && m != NULL && !isalpha((unsigned char)m[1]))
+        return NAN; /* minutes or months */
     double number = take_number(&at), sum = 0;
     if (is_at_end(at))
         return number;
@@ -129,15 +138,13 @@ static double read_rate(const char *at, double period_seconds) {
 
 /* -- writing the example --------------------------------------------------------------------- */
 
-static double choose(double meant, double typical, double min, double max) {
-    return fmin(fmax(isnan(meant) ? typical : meant, min), fmin(max, NUMBER_MAX));
-}
-
 static struct value_example duration_example(double seconds) {
     struct value_example e = {.text = "0s", .number = seconds};
     long long rest_ms = llround(seconds * 1000);
     size_t n = 0;
-    for (const struct unit *u = time_units + 1; u->names[0] != NULL; u++) { /* days, not weeks */
+    for (const struct unit *u = time_units; u->names[0] != NULL; u++) {
+        if (u->factor > DAY)
+            continue;
         const long long unit_ms = llround(u->factor * 1000);
         if (rest_ms >= unit_ms)
             n += (size_t)snprintf(e.text + n, sizeof e.text - n, "%lld%s", rest_ms / unit_ms,
@@ -164,26 +171,42 @@ static struct value_example number_example(double number, double scale, const ch
     return e;
 }
 
-struct value_example value_example(enum value_kind kind, struct span typed, double min,
-                                   double max) {
-    char text[TYPED_BYTES_MAX] = "";
-    for (size_t i = 0; typed.n < sizeof text && i < typed.n; i++)
-        text[i] = (char)(typed.p[i] == '"' || typed.p[i] == '\'' ? ' ' : typed.p[i]);
+static double read_value(enum value_kind kind, const char *text) {
     switch (kind) {
     case VALUE_SECONDS:
-        return duration_example(choose(ceil(read_seconds(text) - 1e-6), 30, min, max));
+        return fabs(ceil(read_seconds(text) - 1e-6)); /* never -0 */
     case VALUE_FRACTIONAL_TIME:
-        return duration_example(choose(read_seconds(text), 30, min, max));
+        return read_seconds(text);
     case VALUE_SHARE:
-        return number_example(choose(read_share(text), 0.05, min, max), 100, "%");
+        return read_share(text);
     case VALUE_BYTES: {
         const double bytes = read_bytes(text), step = bytes >= 0x1p16 ? 0x1p10 : 1;
-        return size_example(choose(round(bytes / step) * step, 0x1p24, min, max));
+        return round(bytes / step) * step;
     }
     case VALUE_PER_SECOND:
     case VALUE_PER_HOUR:
         break;
     }
-    const double rate = read_rate(text, kind == VALUE_PER_HOUR ? HOUR : 1);
-    return number_example(choose(rate, 10, min, max), 1, "");
+    return read_rate(text, kind == VALUE_PER_HOUR ? HOUR : 1);
+}
+
+struct value_example value_example(enum value_kind kind, struct span typed, double min,
+                                   double max) {
+    static const double typical[] = {
+        [VALUE_SECONDS] = 30,   [VALUE_FRACTIONAL_TIME] = 30, [VALUE_SHARE] = 0.05,
+        [VALUE_BYTES] = 0x1p24, [VALUE_PER_SECOND] = 10,      [VALUE_PER_HOUR] = 10};
+    char text[TYPED_BYTES_MAX] = "";
+    for (size_t i = 0; typed.n < sizeof text && i < typed.n; i++)
+        text[i] = (char)(typed.p[i] == '"' || typed.p[i] == '\'' ? ' ' : typed.p[i]);
+    const double meant = read_value(kind, text);
+    /* A refused 0 often stands for no limit, which is the opposite of the minimum. */
+    const bool is_typical = isnan(meant) || (meant == 0 && min > 0);
+    const double value = fmin(fmax(is_typical ? typical[kind] : meant, min), fmin(max, NUMBER_MAX));
+    struct value_example e = kind == VALUE_SECONDS || kind == VALUE_FRACTIONAL_TIME
+                                 ? duration_example(value)
+                             : kind == VALUE_BYTES ? size_example(value)
+                             : kind == VALUE_SHARE ? number_example(value, 100, "%")
+                                                   : number_example(value, 1, "");
+    e.is_typical = is_typical;
+    return e;
 }

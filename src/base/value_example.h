@@ -17,7 +17,8 @@ enum value_kind {
 
 struct value_example {
     char text[48];
-    double number; /* the same value, for places that take only numbers */
+    double number;   /* the same value, for places that take only numbers */
+    bool is_typical; /* the intent was not plain */
 };
 
 struct value_example value_example(enum value_kind kind, struct span typed, double min, double max);

@@ -76,8 +76,19 @@ POLICY_VALUES = [
     ("ttl_seconds", "2 days", "2d"),
     ("ttl_seconds", "1.5 hrs", "1h30m"),
     ("ttl_seconds", "PT5M", "5m"),
-    ("ttl_seconds", "1 month", "30s"),
-    ("ttl_seconds", "1h30", "30s"),
+    ("ttl_seconds", "1,5h", "1h30m"),
+    ("retention.dead_seconds", "3 months", "90d"),
+    ("retention.dead_seconds", "1y", "365d"),
+    ("objectives.dead_share", "2,5%", "2.5%"),
+    ("max_bytes", "1,5G", "1536M"),
+    # Without a plain intent, the example is the built-in value, or one that removes no message soon.
+    ("ttl_seconds", "1h30", "30d"),
+    ("ttl_seconds", "1,500s", "30d"),
+    ("retention.dead_seconds", "6M", "30d"),
+    ("protocols.servicebus.auto_delete_idle_seconds", "never", "30d"),
+    ("keep_sent_seconds", "forever", "7d"),
+    ("lease_seconds", "0", "5m"),
+    ("max_attempt_seconds", "0", "1h"),
     ("ttl_seconds", "500ms", "1s"),
     ("ttl_seconds", "'90'", "1m30s"),
     ("breaker.window_seconds", "1d", "1h"),
@@ -86,7 +97,7 @@ POLICY_VALUES = [
     ("objectives.dead_share", "5", "5%"),
     ("objectives.dead_share", "0.5 percent", "0.5%"),
     ("retry_budget", "1/5", "20%"),
-    ("outage_share", "0", "0.1%"),
+    ("outage_share", "0", "50%"),
     ("max_bytes", "2 gigs", "2G"),
     ("max_rate", "100/s", "100"),
     ("max_rate", "30 per minute", "0.5"),
@@ -98,6 +109,20 @@ POLICY_VALUES = [
 def test_set(cli, path, typed, example):
     cli.policy()
     assert refused_then_accepted(lambda value: cli.run("queues", cli.queue, "--set", f"{path}={value}"), typed) == example
+
+
+@pytest.mark.parametrize("typed", ["0", "-1", "forever", "none"])
+@pytest.mark.parametrize("path, no_limit", [("retention.dead_seconds", None), ("ttl_seconds", None), ("max_bytes", None), ("max_rate", None),
+                                            ("objectives.finish_seconds", "off")])
+def test_the_value_for_no_limit_comes_first(cli, path, typed, no_limit):
+    cli.policy()
+    cli.ok("queues", cli.queue, "--set", f"{path}=1000")
+    advised = re.search(r"; write (\S+) for no limit, or a ", cli.run("queues", cli.queue, "--set", f"{path}={typed}").stderr)[1]
+    cli.ok("queues", cli.queue, "--set", f"{path}={advised}")
+    value = cli.api("GET").json()["policy"]
+    for name in path.split("."):
+        value = value[name]
+    assert value == no_limit
 
 
 def apply(cli, document):

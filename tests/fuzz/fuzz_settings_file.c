@@ -1,6 +1,8 @@
 /* Settings files: what is read lies in the text, and says the same when it is written down again, in quotes. */
 #include "base/mem.h"
+#include "base/setting.h"
 #include "base/settings_file.h"
+#include "base/value_example.h"
 #include "service/sso.h"
 
 #include <assert.h>
@@ -45,7 +47,23 @@ static void check_sign_on(const uint8_t *data, size_t size) {
     free(text);
 }
 
+/* Whatever was typed, the example of a refusal is in its range, and a setting accepts it. */
+static void check_examples(struct span typed) {
+    enum { LOW = 1, HIGH = 1000000000 };
+    for (enum value_kind kind = VALUE_SECONDS; kind <= VALUE_PER_HOUR; kind++) {
+        const struct value_example e = value_example(kind, typed, LOW, HIGH);
+        int64_t value;
+        assert(e.number >= LOW && e.number <= HIGH);
+        if (kind == VALUE_SECONDS)
+            assert(setting_duration(span_str(e.text), &value) == OK &&
+                   value == (int64_t)e.number * 1000);
+        if (kind == VALUE_BYTES)
+            assert(setting_number(e.text, true, LOW, HIGH, &value) && value == (int64_t)e.number);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    check_examples(span_of(data, size));
     check_sign_on(data, size);
     struct settings_file f;
     struct settings_line l;
@@ -55,6 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         assert(l.line > before && strlen(l.name) < SETTINGS_FILE_NAME && l.name[0] != '\0');
         assert(l.value.n == 0 || (l.value.p >= data && l.value.p + l.value.n <= data + size));
         before = l.line;
+        check_examples(l.value);
         /* A name that begins as a variable does would lose that once more. */
         if (l.has_value && strncmp(l.name, "nixie-", 6) != 0 && strncmp(l.name, "--", 2) != 0)
             check_again(&l);

@@ -2,6 +2,7 @@
 
 #include "base/json_edit.h"
 #include "base/value_example.h"
+#include "model/policy/fields.h"
 #include "model/policy/units.h"
 
 #include <stdio.h>
@@ -44,6 +45,33 @@ static bool find_range(const char *message, double *ret_min, double *ret_max) {
     return true;
 }
 
+/* What to offer if the intent of a typed value is not plain. */
+struct fallback {
+    char example[32];     /* as if it was typed; empty for any typical value */
+    const char *no_limit; /* the value that lifts the limit, or NULL */
+};
+
+/* A person may copy the example, so it is the built-in value, or long where a short time would remove messages. */
+static struct fallback fallback_of(const char *field, enum value_kind kind,
+                                   enum value_spelling spelling) {
+    struct policy_row row = {0};
+    char path[POLICY_PATH_BYTES];
+    while (policy_row_next(&row) && strcmp(policy_row_path(&row, path), field) != 0)
+        continue;
+    const bool is_objective = row.parent != NULL && row.parent->members == objective_fields;
+    const bool may_remove = row.field->is_nullable ||
+
+                            span_starts_with(span_str(field), "protocols.");
+    struct fallback f = {.no_limit = row.field->is_nullable ? "null" : NULL};
+    if (is_objective)
+        f.no_limit = spelling == SPELLING_UNITS ? "off" : "\"off\"";
+    if (row.field->fallback != 0)
+        snprintf(f.example, sizeof f.example, "%.10g", row.field->fallback);
+    else if (kind == VALUE_SECONDS && (may_remove || row.field->name != NULL))
+        snprintf(f.example, sizeof f.example, "%s", may_remove ? "30d" : "1h");
+    return f;
+}
+
 struct value_advice value_advice(const char *field, const char *message, struct span typed,
                                  enum value_spelling spelling) {
     static const char *const nouns[] = {[VALUE_SECONDS] = "duration",
@@ -63,12 +91,19 @@ struct value_advice value_advice(const char *field, const char *message, struct 
         snprintf(advice.text, sizeof advice.text, "; write a list such as %s",
                  spelling == SPELLING_UNITS ? "[30s,5m]" : "[30,300]");
     } else if (find_range(message, &min, &max)) {
-        const struct value_example example = value_example(kind, typed, min, max);
+        struct value_example example = value_example(kind, typed, min, max);
+        char first[32] = "";
+        if (example.is_typical) {
+            const struct fallback f = fallback_of(field, kind, spelling);
+            example = value_example(kind, span_str(f.example), min, max);
+            if (f.no_limit != NULL)
+                snprintf(first, sizeof first, "%s for no limit, or ", f.no_limit);
+        }
         if (spelling == SPELLING_UNITS)
-            snprintf(advice.text, sizeof advice.text, "; write a %s such as %s", nouns[kind],
-                     example.text);
+            snprintf(advice.text, sizeof advice.text, "; write %sa %s such as %s", first,
+                     nouns[kind], example.text);
         else
-            snprintf(advice.text, sizeof advice.text, "; write a number such as %.15g",
+            snprintf(advice.text, sizeof advice.text, "; write %sa number such as %.15g", first,
                      example.number);
     }
     return advice;

@@ -12,7 +12,7 @@ enum value_spelling {
 
 /* The text is empty if the error is about anything else. */
 struct value_advice {
-    char text[96]; /* "; write a duration such as 1h" */
+    char text[128]; /* "; write a duration such as 1h" */
 };
 
 /* `field` and `message` are those of the error. */
