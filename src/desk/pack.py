@@ -19,9 +19,11 @@ TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=u
          ".svg": "image/svg+xml", ".txt": "text/plain; charset=utf-8"}
 PAGE = "index.html"
 # To keep the page small, React's license notices are a separate file, and its code for DevTools and Windows Store apps is omitted.
+# The most frequent private fields of React's fibers get short names. Only react-dom uses them, and never as strings.
 OPTIONS = ["--bundle", "--minify", "--target=es2022", "--external:*.svg", "--log-level=warning", "--charset=utf8",
            "--legal-comments=external", "--banner:js=/*! Licenses: main.js.LEGAL.txt */",
            "--define:__REACT_DEVTOOLS_GLOBAL_HOOK__=undefined", "--define:MSApp=undefined",
+           "--mangle-props=^(memoizedState|memoizedProps|stateNode|updateQueue)$",
            "--jsx-factory=createElement", "--jsx-fragment=Fragment", '--define:process.env.NODE_ENV="production"']
 SEARCH_PATH = [*filter(None, ["/usr/share/nodejs", *os.environ.get("NODE_PATH", "").split(os.pathsep)])]
 REACT_VERSION_MIN = 18
