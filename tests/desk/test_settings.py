@@ -26,7 +26,7 @@ def run_scenario(browser, tmp_path):
     return run_scenario
 
 
-@pytest.mark.parametrize("scenario", scenarios("settings"))
+@pytest.mark.parametrize("scenario", scenarios("settings", "numbers"))
 def test_with_the_recommended_settings(run_scenario, scenario):
     run_scenario(scenario)
 
@@ -34,3 +34,8 @@ def test_with_the_recommended_settings(run_scenario, scenario):
 @pytest.mark.parametrize("scenario", scenarios("server_defaults"))
 def test_with_more_defaults(run_scenario, scenario):
     run_scenario(scenario, MORE_DEFAULTS)
+
+
+@pytest.mark.parametrize("scenario", scenarios("legacy_objectives"))
+def test_with_the_older_default_objectives(browser, serve, scenario):
+    browser.run(scenario, serve("--outbound", "off", "--objectives-default", '{"finish_seconds": 3600, "dead_share": 0.05}'))

@@ -63,8 +63,8 @@ export async function theFormChangesOnlyTheEditedObjectives(ui, api, { setClock 
   await api.put('/queues/orders', { objectives: { success_seconds: 600 } });
   await ui.open('queue/orders');
   await ui.press('Alerts');
-  assert.equal(await ui.field('Time to finish').inputValue(), '3600');
-  await ui.fill('Dead share', '');
+  assert.equal(await ui.field('Time to finish').getAttribute('placeholder'), '3600');
+  await ui.field('Turn off: Dead share').check();
   await ui.confirm('Save');
   await ui.lacks(/Save/);
   const { policy, objectives } = await api.get('/queues/orders');

@@ -133,3 +133,46 @@ export async function theAlertsDialogSavesOnlyItsChanges(ui, api, { token }) {
   await ui.fill('No success', '600');
   assert.deepEqual(await save(ui), { objectives: { success_seconds: 600 } });
 }
+
+export async function aClearedObjectiveIsInheritedAgain(ui, api, { token }) {
+  await api.put('/queues/orders', { objectives: { dead_share: 0, success_seconds: 600 } });
+  await signIn(ui, token);
+  await openDialog(ui, 'orders', 'alerts');
+  await ui.fill('Dead share', '');
+  await ui.sees(/Returns to the server's default/, '.objectives');
+  assert.deepEqual(await save(ui), { objectives: { dead_share: null } });
+  assert.equal((await api.get('/queues/orders')).objectives.dead_share, 0.05);
+}
+
+export async function anObjectiveIsTurnedOffAndOnAgain(ui, api, { token }) {
+  await api.put('/queues/orders', { objectives: { dead_share: 0 } });
+  await signIn(ui, token);
+  await openDialog(ui, 'orders', 'alerts');
+  await ui.field('Turn off: Time to finish').check();
+  await ui.field('Turn off: Dead share').check();
+  await shows(ui, { 'Dead share': ['No objective', 'Turned off.'] });
+  assert.deepEqual(await save(ui), { objectives: { finish_seconds: 'off', dead_share: 'off' } });
+
+  await openDialog(ui, 'orders', 'alerts');
+  await ui.field('Turn off: Dead share').uncheck();
+  await shows(ui, { 'Dead share': ['Default', "Returns to the server's default, if there is one."] });
+  await save(ui);
+  const { objectives } = await api.get('/queues/orders');
+  assert.deepEqual([objectives.finish_seconds, objectives.dead_share], [null, 0.05]);
+}
+
+export async function limitsAndDefaultsOfProtocolsAreNamed(ui, api, { token }) {
+  const limits = { 'x-queue-type': 'quorum', 'x-delivery-limit': 5, 'x-max-length': 9, 'x-max-length-bytes': 4096 };
+  await api.post('/definitions', { queues: [{ name: 'orders', vhost: '/', durable: true, arguments: limits }] });
+  await signIn(ui, token);
+  await openDialog(ui, 'orders');
+  await shows(ui, {
+    'Delivery limit': ['Not set', 'Limited by the AMQP argument x-delivery-limit (5)'],
+    'Max messages': ['Not set', 'Limited by the AMQP argument x-max-length (9)'],
+    'Max bytes': ['Not set', 'Limited by the AMQP argument x-max-length-bytes (4096)'],
+  });
+
+  await api.put('/queues/mails', { fair: true, protocols: { sqs: {} } });
+  await openDialog(ui, 'mails');
+  await shows(ui, { 'Fair scheduling': ['On', 'SQS default'] });
+}

@@ -7,7 +7,14 @@ import { useSession } from '../state/session';
 import { Notice } from './basics';
 
 export type Values = Record<string, string>;
-export const valuesOf = (form: HTMLFormElement) => Object.fromEntries(new FormData(form)) as Values;
+
+/** A field whose text is refused has its initial value. */
+export function valuesOf(form: HTMLFormElement) {
+  const values = Object.fromEntries(new FormData(form)) as Values;
+  for (const input of form.querySelectorAll('input')) if (input.validity.customError) values[input.name] = input.defaultValue;
+  return values;
+}
+
 export const splitList = (text: string) =>
   text
     .split(',')
@@ -28,11 +35,55 @@ const Field = ({ name, label, help, children }: Labelled & { children: ReactNode
   </div>
 );
 
-export const Input = ({ label, help, ...input }: Labelled & ComponentProps<'input'>) => (
+type InputProps = Labelled & ComponentProps<'input'> & { type?: 'password' | 'datetime-local' };
+
+export const Input = ({ label, help, ...input }: InputProps) => (
   <Field name={input.name} label={label} help={help}>
     <input id={input.name} autoComplete="off" autoCapitalize="off" spellCheck={false} {...input} />
   </Field>
 );
+
+export interface NumberFormat {
+  /** Allows a fraction. With a maximum of 1, the number is a share. */
+  isDecimal?: boolean;
+  min?: number;
+  max?: number;
+  unit?: 'seconds' | 'days';
+}
+
+export const SHARE: NumberFormat = { isDecimal: true, min: 0, max: 1 };
+
+/** Says what to write instead, or returns '' for an empty text or a plain number within the limits. */
+function numberError(text: string, { isDecimal, min, max, unit }: NumberFormat) {
+  const isPlain = (isDecimal ? /^[\d.]+$/ : /^\d+$/).test(text);
+  if (!text || (isPlain && Number(text) >= (min ?? 0) && Number(text) <= (max ?? Number.MAX_SAFE_INTEGER))) return '';
+  const range = `${unit ? ` of ${unit}` : ''}${min == null ? '' : ` from ${min}`}${max == null ? '' : ` to ${max}`}`;
+  if (!isDecimal) return `Write a whole number${range}, without a unit.`;
+  return max === 1 ? `Write a share${range}, such as 0.05 for 5%.` : `Write a number${range}, such as 2.5, without a unit.`;
+}
+
+/**
+ * A text field, because with type="number" browsers drop other characters, so that `30d` becomes 30. A refused text keeps the form from
+ * being submitted, and `onValue` gets the initial text instead of it.
+ */
+export function NumberInput(props: InputProps & NumberFormat & { onValue?(text: string): void }) {
+  const { isDecimal, min, max, unit, help, defaultValue, onValue, ...input } = props;
+  const [initial] = useState(String(defaultValue ?? ''));
+  const [text, setText] = useState(initial);
+  const errorOf = (text: string) => (text === initial ? '' : numberError(text, { isDecimal, min, max, unit }));
+  const error = errorOf(text);
+  const refusal = error && <span role="alert">{error}</span>;
+
+  function onInput({ currentTarget: field }: FormEvent<HTMLInputElement>) {
+    // The form reads its values before the next render.
+    field.setCustomValidity(errorOf(field.value));
+    setText(field.value);
+    onValue?.(field.validity.customError ? initial : field.value);
+  }
+  // The limits can change without an input.
+  useEffect(() => (document.getElementById(input.name) as HTMLInputElement).setCustomValidity(error), [input.name, error]);
+  return <Input {...input} defaultValue={initial} aria-invalid={Boolean(error)} help={refusal || help} onInput={onInput} />;
+}
 
 export const TextArea = ({ label, help, ...input }: Labelled & ComponentProps<'textarea'>) => (
   <Field name={input.name} label={label} help={help}>

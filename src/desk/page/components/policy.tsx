@@ -62,8 +62,12 @@ export async function loadPolicy(queue: string) {
 }
 
 /** For example, "server setting default.protect". */
-export const describeOrigin = ({ name, origin, source }: EffectiveSetting) =>
-  source && source !== name ? `${ORIGINS[origin]} ${source}` : ORIGINS[origin];
+export function describeOrigin({ name, origin, source }: EffectiveSetting) {
+  // For a value that no attribute sets, the server names the operation that created the queue.
+  if (origin === 'sqs' && source === 'CreateQueue') return 'SQS default';
+  if (origin === 'pubsub' && source === 'CreateSubscription') return 'Pub/Sub default';
+  return source && source !== name ? `${ORIGINS[origin]} ${source}` : ORIGINS[origin];
+}
 
 export const SettingList = ({ settings }: { settings: EffectiveSetting[] }) => (
   <>

@@ -4,7 +4,7 @@ import { post, request } from '../api/client';
 import type { Queue, Schema } from '../api/types';
 import { Notice } from '../components/basics';
 import { Dialog } from '../components/dialog';
-import { AuditFields, Choice, Input, type Values } from '../components/forms';
+import { AuditFields, Choice, Input, NumberInput, SHARE, type Values } from '../components/forms';
 import { duration, sentence } from '../lib/format';
 import { mergePatch } from '../lib/json';
 import { ObjectiveFields, hasNoObjectives, objectivesOf, objectivesPatch } from './objectives';
@@ -122,17 +122,18 @@ function AlertFields({ id, alert, onChange }: { id: string; alert: Alert; onChan
   });
   const number = (name: Threshold | 'repeat_seconds', label: string, fallback?: number) => {
     const value = alert[name] ?? fallback ?? 0;
+    const isSeconds = name.endsWith('_seconds');
     return (
-      <Input
+      <NumberInput
         key={kind + name}
         name={`${id}-${name}`}
         label={label}
-        type="number"
-        step="any"
+        unit={isSeconds ? 'seconds' : undefined}
+        {...(name === 'share' && SHARE)}
         placeholder={String(fallback ?? 'Never')}
         defaultValue={alert[name]}
-        help={name.endsWith('_seconds') && value >= 60 && duration(value)}
-        onInput={({ currentTarget: input }) => onChange({ ...alert, [name]: input.value ? Number(input.value) : undefined })}
+        help={isSeconds && value >= 60 && duration(value)}
+        onValue={(text) => onChange({ ...alert, [name]: text ? Number(text) : undefined })}
       />
     );
   };
@@ -220,7 +221,7 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
             alert={alert}
             onChange={(alert) => setRows(rows.map((row) => (row.key === key ? { key, alert } : row)))}
           />
-          {alert.kind === 'objective' && hasNoObjectives(objectives) && (
+          {alert.kind === 'objective' && hasNoObjectives(opened, objectives) && (
             <Notice tone="warn">Declare an objective above. Without one, this alert reports only broken schedules.</Notice>
           )}
           <TestActions queue={name} alerts={alerts} index={index} onRemove={() => setRows(rows.filter((row) => row.key !== key))} />

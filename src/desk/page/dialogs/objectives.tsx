@@ -1,75 +1,114 @@
-// The part of the alerts dialog that edits a queue's objectives.
+// The part of the alerts dialog that edits a queue's objectives. As in the settings dialog, an empty field inherits.
 import type { Queue, Schema } from '../api/types';
-import { Input } from '../components/forms';
+import { Choice, NumberInput, SHARE, type NumberFormat } from '../components/forms';
 import { share } from '../components/objectives';
 import { duration } from '../lib/format';
+import { mergePatch } from '../lib/json';
 
 type Name = keyof NonNullable<Schema['Policy']['objectives']>;
-export type Objectives = Record<Name, number | null>;
+/** The queue's own objectives. */
+export type Objectives = Record<Name, number | 'off' | null>;
 
-/** Those in effect: the queue's own, and those that it inherits from the server. */
-export function objectivesOf({ objectives, policy }: Queue): Objectives {
-  const inEffect = (name: Name) => {
-    const isInherited = objectives?.inherited?.includes(name) ?? policy.objectives == null;
-    const value = isInherited ? objectives?.[name] : policy.objectives?.[name];
-    return typeof value === 'number' ? value : null;
-  };
-  return {
-    finish_seconds: inEffect('finish_seconds'),
-    dead_share: inEffect('dead_share'),
-    success_seconds: inEffect('success_seconds'),
-    dead_per_hour: inEffect('dead_per_hour'),
-  };
+const SECONDS: NumberFormat = { unit: 'seconds', min: 1 };
+const FIELDS: Record<Name, NumberFormat & { label: string }> = {
+  finish_seconds: { label: 'Time to finish (seconds)', ...SECONDS },
+  dead_share: { label: 'Dead share (0 to 1)', ...SHARE },
+  dead_per_hour: { label: 'Dead per hour', isDecimal: true },
+  success_seconds: { label: 'No success (seconds)', ...SECONDS },
+};
+const NAMES = Object.keys(FIELDS) as Name[];
+
+/** A queue's own objectives replace all of `objectives-default`, so the form starts with a copy of those. */
+const usesLegacyDefault = ({ objectives }: Queue) => objectives?.default && !objectives.inherited;
+
+export function objectivesOf(queue: Queue) {
+  const values = usesLegacyDefault(queue) ? queue.objectives : queue.policy.objectives;
+  return Object.fromEntries(NAMES.map((name) => [name, values?.[name] ?? null])) as Objectives;
 }
 
-export const hasNoObjectives = (draft: Objectives) => Object.values(draft).every((value) => value == null);
+const inheritedValue = ({ objectives }: Queue, name: Name) => (objectives?.inherited?.includes(name) ? objectives[name] : null);
+
+function valueInEffect(queue: Queue, draft: Objectives, name: Name) {
+  const value = draft[name] ?? inheritedValue(queue, name);
+  return typeof value === 'number' ? value : null;
+}
+
+export const hasNoObjectives = (queue: Queue, draft: Objectives) => NAMES.every((name) => valueInEffect(queue, draft, name) == null);
 
 /** The member of a merge patch; `undefined` changes nothing. */
-export function objectivesPatch(queue: Queue, draft: Objectives): Schema['Policy']['objectives'] {
-  const before = objectivesOf(queue);
-  const changed = Object.entries(draft).filter(([name, value]) => before[name as Name] !== value);
-  if (changed.length === 0) return undefined;
-  if (queue.objectives?.inherited) return Object.fromEntries(changed.map(([name, value]) => [name, value ?? 'off']));
-  // A queue's own objectives replace all of `objectives-default`, and `{}` exempts the queue from it.
-  if (queue.objectives?.default) return draft;
-  const declinesDefault = Object.values(queue.policy.objectives ?? {}).includes('off');
-  return hasNoObjectives(draft) && !declinesDefault ? null : Object.fromEntries(changed);
+export function objectivesPatch(queue: Queue, draft: Objectives) {
+  const changes = mergePatch(objectivesOf(queue), draft);
+  if (Object.keys(changes).length === 0) return undefined;
+  // An empty draft is stored as `{}`, which exempts the queue from `objectives-default`.
+  if (usesLegacyDefault(queue)) return draft;
+  return NAMES.every((name) => draft[name] == null) ? null : changes;
 }
 
-const finishHelp = (seconds: number | null) =>
-  seconds == null ? 'From the time when a message is due.' : `Stalled once a message has been due for ${duration(seconds)}.`;
-
-function deadHelp(value: number | null) {
+function describeEffect(name: Name, value: number | null, hasShare: boolean) {
+  if (name === 'dead_per_hour') return hasShare ? 'Replaces the share if the queue only collects letters.' : 'A count instead of a share.';
+  if (name === 'finish_seconds')
+    return value == null ? 'From the time when a message is due.' : `Stalled once a message has been due for ${duration(value)}.`;
+  if (name === 'success_seconds')
+    return value == null ? 'Detects a stopped producer.' : `Stalled once no message has succeeded for ${duration(value)}.`;
   if (value == null) return 'With 0, one dead letter is too many.';
   return value === 0 ? 'Failing after one dead letter.' : `Failing once over ten messages more than ${share(value)} have died.`;
 }
 
-const successHelp = (seconds: number | null) =>
-  seconds == null ? 'Detects a stopped producer.' : `Stalled once no message has succeeded for ${duration(seconds)}.`;
+interface Props {
+  queue: Queue;
+  draft: Objectives;
+  onChange(draft: Objectives): void;
+}
 
-const hourlyHelp = ({ dead_share }: Objectives) =>
-  dead_share == null ? 'A count instead of a share.' : 'Replaces the share if the queue only collects letters.';
+/** The placeholder is the value that applies while the field is empty. */
+function describeField({ queue, draft }: Props, name: Name) {
+  const isCleared = draft[name] == null && objectivesOf(queue)[name] != null;
+  // With `objectives-default`, a queue inherits only if it has no objectives of its own.
+  const canInherit = !queue.objectives || queue.objectives.inherited || objectivesPatch(queue, draft) === null;
+  if (isCleared && canInherit) return { placeholder: 'Default', help: "Returns to the server's default, if there is one." };
+  if (isCleared || draft[name] === 'off') return { help: 'Turned off.' };
 
-export function ObjectiveFields({ queue, draft, onChange }: { queue: Queue; draft: Objectives; onChange(draft: Objectives): void }) {
-  const isInherited = (name: Name) => queue.objectives?.inherited?.includes(name) && draft[name] === objectivesOf(queue)[name];
-  const field = (name: Name, help: string) => ({
-    name,
-    help: isInherited(name) ? `${help} Server setting default.objectives.${name}.` : help,
-    type: 'number',
-    placeholder: 'No objective',
-    defaultValue: draft[name] ?? '',
-    onInput: ({ currentTarget: { value } }: { currentTarget: HTMLInputElement }) =>
-      onChange({ ...draft, [name]: value === '' ? null : Number(value) }),
-  });
+  const value = valueInEffect(queue, draft, name);
+  const help = describeEffect(name, value, valueInEffect(queue, draft, 'dead_share') != null);
+  if (draft[name] != null || value == null) return { help };
+  return { placeholder: String(value), help: `${help} Server setting default.objectives.${name}.` };
+}
+
+export function ObjectiveFields(props: Props) {
+  const { queue, draft, onChange } = props;
+  const saved = objectivesOf(queue);
+  const field = (name: Name) => {
+    const set = (value: Objectives[Name]) => onChange({ ...draft, [name]: value });
+    const isOff = draft[name] === 'off';
+    const mayHaveDefault = saved[name] === 'off' || (queue.objectives?.inherited && (saved[name] ?? inheritedValue(queue, name)) != null);
+    return (
+      <div key={name} className="field">
+        <NumberInput
+          key={String(isOff)}
+          name={name}
+          placeholder="No objective"
+          {...FIELDS[name]}
+          {...describeField(props, name)}
+          disabled={isOff}
+          defaultValue={isOff ? '' : (draft[name] ?? '')}
+          onValue={(text) => set(text ? Number(text) : null)}
+        />
+        {mayHaveDefault && (
+          <Choice
+            name={`${name}-off`}
+            label="Turn off"
+            aria-label={`Turn off: ${FIELDS[name].label}`}
+            checked={isOff}
+            onChange={() => set(isOff ? null : 'off')}
+          />
+        )}
+      </div>
+    );
+  };
   return (
     <fieldset className="objectives">
       <legend>Objectives{queue.objectives?.default && " (the server's default until you change them)"}</legend>
-      <div className="fields">
-        <Input {...field('finish_seconds', finishHelp(draft.finish_seconds))} label="Time to finish (seconds)" min={1} />
-        <Input {...field('dead_share', deadHelp(draft.dead_share))} label="Dead share (0 to 1)" min={0} max={1} step="any" />
-        <Input {...field('dead_per_hour', hourlyHelp(draft))} label="Dead per hour" min={0} step="any" />
-        <Input {...field('success_seconds', successHelp(draft.success_seconds))} label="No success (seconds)" min={1} />
-      </div>
+      <div className="fields">{NAMES.map(field)}</div>
     </fieldset>
   );
 }

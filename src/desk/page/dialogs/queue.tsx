@@ -5,7 +5,7 @@ import { planJob, startJob } from '../api/scans';
 import type { Message, Plan, Queue } from '../api/types';
 import { Notice } from '../components/basics';
 import { Dialog, PendingDialog } from '../components/dialog';
-import { AuditFields, Input, TextArea, type Values } from '../components/forms';
+import { AuditFields, Input, NumberInput, TextArea, type Values } from '../components/forms';
 import { jobHref } from '../components/jobs';
 import { count } from '../lib/format';
 import { objectError, stringifyWithRaw } from '../lib/json';
@@ -133,7 +133,7 @@ export function SendDialog({ queue }: { queue: string }) {
       <TextArea name="headers" label="Headers" rows={2} placeholder='{"tenant": "acme"}' />
       <div className="fields">
         <Input name="key" label="Key" />
-        <Input name="delay" label="Delay (seconds)" type="number" min={0} />
+        <NumberInput name="delay" label="Delay (seconds)" unit="seconds" />
       </div>
     </Dialog>
   );

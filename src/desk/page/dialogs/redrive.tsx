@@ -2,7 +2,7 @@ import { useState } from 'react';
 import { planJob, startJob } from '../api/scans';
 import type { Job, Plan } from '../api/types';
 import { Dialog, PendingDialog, statusText } from '../components/dialog';
-import { AuditFields, Choice, Input, QueueInput, type Values } from '../components/forms';
+import { AuditFields, Choice, Input, NumberInput, QueueInput, type Values } from '../components/forms';
 import { JobNotice, PlanFacts, Warnings, failedVersions, jobHref, loadJob } from '../components/jobs';
 import { duration, number, percent } from '../lib/format';
 import { useResource } from '../state/resource';
@@ -53,7 +53,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
   const bypasses = canBypassPause(plan) && ('rate' in values ? Boolean(values.bypass) : isSample);
   const warnings = plan.warnings.filter(({ code }) => !bypasses || code !== 'paused');
 
-  async function submit({ reason, bypass, unproven, deployed }: Values, key: string) {
+  async function submit({ reason, sample = String(SAMPLE), bypass, unproven, deployed }: Values, key: string) {
     const pace = {
       sample: hasSample || deployed ? Number(sample) : 0,
       hold,
@@ -118,7 +118,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         ) : (
           <QueueInput name="to" label="Destination" placeholder={plan.destinations?.join(', ')} />
         )}
-        {plan.outbound && <Input name="observe" label="Seconds to observe" type="number" min={1} />}
+        {plan.outbound && <NumberInput name="observe" label="Seconds to observe" unit="seconds" min={1} />}
         <RateInput help={seconds >= 2 && `About ${from}${duration(Math.round(seconds))} in total.`} />
         {hasSample && <SampleInput max={total} />}
       </div>
@@ -129,20 +129,11 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
 }
 
 export const RateInput = (props: { help?: string | false; defaultValue?: number | string }) => (
-  <Input
-    name="rate"
-    label="Messages per second"
-    type="number"
-    min={0.001}
-    step="any"
-    defaultValue={RATE}
-    placeholder="Unlimited"
-    {...props}
-  />
+  <NumberInput name="rate" label="Messages per second" min={0.001} isDecimal defaultValue={RATE} placeholder="Unlimited" {...props} />
 );
 
 export const SampleInput = ({ max }: { max: number }) => (
-  <Input name="sample" label="Sample size" type="number" min={1} max={max} required defaultValue={SAMPLE} />
+  <NumberInput name="sample" label="Sample size" min={1} max={max} required defaultValue={SAMPLE} />
 );
 
 export const AfterSample = ({ isSample }: { isSample?: boolean }) => (

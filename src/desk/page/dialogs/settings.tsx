@@ -5,7 +5,18 @@ import type { EffectiveSetting, Queue, Schema } from '../api/types';
 import { Notice } from '../components/basics';
 import { Diff } from '../components/code';
 import { Dialog, statusText } from '../components/dialog';
-import { AuditFields, Choice, Input, Select, TextArea, splitList, type Values } from '../components/forms';
+import {
+  AuditFields,
+  Choice,
+  Input,
+  NumberInput,
+  SHARE,
+  Select,
+  TextArea,
+  splitList,
+  type NumberFormat,
+  type Values,
+} from '../components/forms';
 import { SettingList, describeOrigin } from '../components/policy';
 import { capitalize, count, duration } from '../lib/format';
 import { mergePatch, objectError, type JsonObject } from '../lib/json';
@@ -18,8 +29,12 @@ interface Setting {
   label: string;
   /** Defaults to a number. An array lists the options; a `switch` turns a whole object on. */
   type?: 'text' | 'list' | 'boolean' | 'switch' | string[];
+  /** Defaults to a whole number. The server checks the setting's range in the dry run. */
+  number?: NumberFormat;
   /** What it means if the server reports no value. Defaults to "None", or "Off". */
   unset?: string;
+  /** A separate limit of the same kind, which AMQP clients and pattern policies set. */
+  amqpLimit?: string;
   /** Clearing this field removes the object that contains it. */
   isEssential?: boolean;
 }
@@ -27,14 +42,14 @@ interface Setting {
 const SECTIONS: Record<string, Setting[]> = {
   Retries: [
     { path: 'max_retries', label: 'Attempt limit' },
-    { path: 'max_deliveries', label: 'Delivery limit', unset: 'Unlimited' },
+    { path: 'max_deliveries', label: 'Delivery limit', unset: 'Unlimited', amqpLimit: 'max_returns' },
     { path: 'lease_seconds', label: 'Lease' },
     { path: 'max_attempt_seconds', label: 'Attempt time limit', unset: 'Unlimited' },
     { path: 'backoff.kind', label: 'Backoff', type: ['exponential', 'fixed', 'list'] },
     { path: 'backoff.base_seconds', label: 'Base delay', unset: 'Not used' },
     { path: 'backoff.cap_seconds', label: 'Max delay', unset: 'Not used' },
     { path: 'backoff.jitter', label: 'Jitter', type: ['none', 'full', 'equal'] },
-    { path: 'outage_share', label: 'Outage share (0 to 1)' },
+    { path: 'outage_share', label: 'Outage share (0 to 1)', number: SHARE },
     { path: 'outage_seconds', label: 'Max outage' },
     { path: 'protect', label: 'Protect', type: 'boolean' },
     { path: 'breaker', label: 'Circuit breaker', type: 'switch' },
@@ -54,13 +69,13 @@ const SECTIONS: Record<string, Setting[]> = {
     { path: 'delay_seconds', label: 'Initial delay' },
     { path: 'ttl_seconds', label: 'Time to live', unset: 'Unlimited' },
     { path: 'max_processing', label: 'Concurrency limit', unset: 'Unlimited' },
-    { path: 'max_rate', label: 'Deliveries per second', unset: 'Unlimited' },
+    { path: 'max_rate', label: 'Deliveries per second', number: { isDecimal: true }, unset: 'Unlimited' },
     { path: 'push.url', label: 'Push to URL', type: 'text', unset: 'Workers poll', isEssential: true },
     { path: 'fair', label: 'Fair scheduling', type: 'boolean' },
   ],
   Capacity: [
-    { path: 'max_messages', label: 'Max messages', unset: 'Unlimited' },
-    { path: 'max_bytes', label: 'Max bytes', unset: 'Unlimited' },
+    { path: 'max_messages', label: 'Max messages', unset: 'Unlimited', amqpLimit: 'max_ready_messages' },
+    { path: 'max_bytes', label: 'Max bytes', unset: 'Unlimited', amqpLimit: 'max_ready_bytes' },
     { path: 'overflow', label: 'When full', type: ['reject', 'dead'] },
   ],
 };
@@ -82,7 +97,8 @@ function fromText(text: string, { type, path }: Setting, original: JsonObject) {
   if (type === 'boolean') return text === 'On';
   if (type === 'switch') return original[path] ?? {};
   if (type === 'list') return splitList(text);
-  return type ? text : Number(text);
+  // A number field can start with a string from the JSON editor.
+  return type || Number.isNaN(Number(text)) ? text : Number(text);
 }
 
 interface FieldProps {
@@ -112,6 +128,8 @@ function describeField({ setting, draft, original, effective }: FieldProps) {
     return { placeholder, help: isImposed ? `${change}. Now ${currentText}, from the ${describeOrigin(current)}` : change };
   }
   if (current.overrides) return { placeholder, help: `Overridden with ${currentText} by the ${describeOrigin(current)}` };
+  const limit = effective.find(({ name, value }) => name === setting.amqpLimit && value != null);
+  if (limit && current.value == null) return { placeholder: 'Not set', help: `Limited by the ${describeOrigin(limit)} (${limit.value})` };
   return { placeholder, help: withDuration(current.value, describeOrigin(current)) };
 }
 
@@ -120,9 +138,10 @@ function SettingField(props: FieldProps) {
   const { setting, draft, original, onChange } = props;
   const { path, label, type, isEssential } = setting;
   const { placeholder, help } = describeField(props);
+  const unit = path.endsWith('_seconds') ? 'seconds' : undefined;
   const shared = {
     name: path,
-    label: path.endsWith('_seconds') ? `${label} (seconds)` : label,
+    label: unit ? `${label} (${unit})` : label,
     help,
     defaultValue: toText(valueAt(draft, path), setting),
     'data-focus': belongsTo(path, useQuery().id),
@@ -140,15 +159,8 @@ function SettingField(props: FieldProps) {
     const inherited = type === 'switch' ? 'Off' : placeholder === 'Default' ? placeholder : `${placeholder} (default)`;
     return <Select {...shared} options={options} placeholder={inherited} onChange={({ target }) => set(target.value)} />;
   }
-  return (
-    <Input
-      {...shared}
-      type={type ? 'text' : 'number'}
-      step="any"
-      placeholder={placeholder}
-      onInput={({ currentTarget }) => set(currentTarget.value)}
-    />
-  );
+  if (type) return <Input {...shared} placeholder={placeholder} onInput={({ currentTarget }) => set(currentTarget.value)} />;
+  return <NumberInput {...shared} {...setting.number} unit={unit} placeholder={placeholder} onValue={set} />;
 }
 
 /** The settings of AMQP clients and pattern policies that have no field, such as a length limit. */

@@ -3,7 +3,7 @@ import { request } from '../api/client';
 import type { Reply } from '../api/types';
 import { Notice } from '../components/basics';
 import { Dialog, KEEP_OPEN } from '../components/dialog';
-import { AuditFields, Choice, Input, TextArea, splitList, type Values } from '../components/forms';
+import { AuditFields, Choice, Input, NumberInput, TextArea, splitList, type Values } from '../components/forms';
 import { count, sentence } from '../lib/format';
 import { objectError, stringifyWithRaw } from '../lib/json';
 
@@ -69,7 +69,7 @@ export function AddSourceDialog() {
       </div>
       <Choice name="copy" label="Only copy" help="Removes nothing from the broker. Not every broker allows it." />
       <div className="fields">
-        <Input name="max" label="Collect at most" type="number" min={1} placeholder="Unlimited" />
+        <NumberInput name="max" label="Collect at most" min={1} placeholder="Unlimited" />
         <Input name="since" label="Collect since" type="datetime-local" />
       </div>
       <details>

@@ -4,7 +4,7 @@ import type { Reply, Role, Schema } from '../api/types';
 import { Badge, Card, Notice, PageHeader, Time } from '../components/basics';
 import { CopyButton } from '../components/code';
 import { Actions, Dialog, KEEP_OPEN, RowAction } from '../components/dialog';
-import { AuditFields, Choice, Input, splitList, type Values } from '../components/forms';
+import { AuditFields, Choice, Input, NumberInput, splitList, type Values } from '../components/forms';
 import { defineScreen } from '../components/screen';
 import { Table } from '../components/table';
 import { sentence } from '../lib/format';
@@ -51,7 +51,7 @@ function CreateDialog() {
       </fieldset>
       <div className="fields">
         <Input name="queues" label="Queues" defaultValue="*" required help="Patterns, separated by commas." />
-        <Input name="days" label="Lifetime (days)" type="number" min={1} placeholder="Unlimited" />
+        <NumberInput name="days" label="Lifetime (days)" unit="days" min={1} placeholder="Unlimited" />
       </div>
       <AuditFields />
     </Dialog>
