@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { openDialog, save, shows, signIn } from '../settings_dialog.mjs';
 
 const SHARE = /^Write a share from [\d.]+ to 1, such as 0\.05 for 5%\.$/;
-const SECONDS = /^Write a whole number of seconds.*, without a unit\.$/;
+const SECONDS = /^Write a whole number of seconds.*, such as 3600 for an hour, without a unit\.$/;
 const WHOLE = /^Write a whole number.*, without a unit\.$/;
 const DECIMAL = /^Write a number.*, such as 2\.5, without a unit\.$/;
 
@@ -71,7 +71,7 @@ export async function theDraftKeepsNoPartOfARefusedText(ui, api, { token }) {
   await signIn(ui, token);
   await openDialog(ui, 'orders');
   await type(ui, 'Retention', '30d');
-  await shows(ui, { Retention: ['30d', 'Write a whole number of seconds, without a unit.'] });
+  await shows(ui, { Retention: ['30d', 'Write a whole number of seconds, such as 3600 for an hour, without a unit.'] });
   assert.deepEqual(JSON.parse(await ui.field('Policy').inputValue()).retention.dead_seconds, 86400);
 
   await ui.page.getByText('settings as JSON').click();

@@ -58,7 +58,8 @@ function numberError(text: string, { isDecimal, min, max, unit }: NumberFormat) 
   const isPlain = (isDecimal ? /^[\d.]+$/ : /^\d+$/).test(text);
   if (!text || (isPlain && Number(text) >= (min ?? 0) && Number(text) <= (max ?? Number.MAX_SAFE_INTEGER))) return '';
   const range = `${unit ? ` of ${unit}` : ''}${min == null ? '' : ` from ${min}`}${max == null ? '' : ` to ${max}`}`;
-  if (!isDecimal) return `Write a whole number${range}, without a unit.`;
+  const example = unit === 'seconds' ? ', such as 3600 for an hour' : '';
+  if (!isDecimal) return `Write a whole number${range}${example}, without a unit.`;
   return max === 1 ? `Write a share${range}, such as 0.05 for 5%.` : `Write a number${range}, such as 2.5, without a unit.`;
 }
 
