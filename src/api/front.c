@@ -220,14 +220,14 @@ static bool check(void *settings, const struct common_settings *common, struct t
     if (t->who->sso != NULL && !sso_check(t->who->sso, t->who->token, trouble))
         return false;
     if (t->who->distrusts_loopback && t->who->token == NULL)
-        return trouble_about(trouble, "trust-loopback",
+        return setting_error(trouble, "trust-loopback",
                              "--trust-loopback off requires --token-file or --token");
     t->is_open = !is_loopback(t->host) && t->who->token == NULL;
     if (t->names == NULL && t->who->token == NULL && !common->is_insecure)
         t->names = ""; /* no page of the web gets here by a name of its own */
     if (!t->is_open || common->is_insecure)
         return true;
-    return trouble_about(
+    return setting_error(
         trouble, "http",
         "--http %s is reachable from other machines: set --token or --token-file, or use --insecure",
         t->host);

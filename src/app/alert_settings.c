@@ -138,7 +138,7 @@ static bool refuse_both_kinds(const struct alerts_settings *s, struct trouble *t
     const char *lines[RECEIVER_ROLES] = {0};
     suggest_receivers(s->defaults, lines);
     suggest_receivers(s->server, lines);
-    return trouble_about(
+    return setting_error(
         t, s->defaults.n > 0 ? "alerts-default" : "alerts-server",
         "%s cannot be combined with %s. Name the receivers with these two lines instead, which "
         "cover both the queues and the server: \"pager = %s\" and \"chat = %s\"",

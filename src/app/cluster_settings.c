@@ -138,16 +138,16 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
 
 bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t) {
     if (!c->brokers != !c->node)
-        return trouble_about(t, c->brokers != NULL ? "cluster" : "node",
+        return setting_error(t, c->brokers != NULL ? "cluster" : "node",
                              "--cluster and --node must be set together");
     if (c->is_preferred_leader && c->brokers == NULL)
-        return trouble_about(t, "preferred-leader", "--preferred-leader requires --cluster");
+        return setting_error(t, "preferred-leader", "--preferred-leader requires --cluster");
     const char *host = c->status_host;
     if (host != NULL && c->brokers == NULL)
-        return trouble_about(t, "status-http", "--status-http requires --cluster");
+        return setting_error(t, "status-http", "--status-http requires --cluster");
     if (host != NULL && !may_be_public && strcmp(host, "localhost") != 0 &&
         strcmp(host, "::1") != 0 && strncmp(host, "127.", 4) != 0)
-        return trouble_about(
+        return setting_error(
             t, "status-http",
             "--status-http %s is reachable from other machines: set --token, --token-file or --insecure",
             host);

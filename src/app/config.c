@@ -453,7 +453,7 @@ static void set_payload_limits(struct config *c) {
 static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t) {
     set_payload_limits(c);
     if (!c->tls_cert != !c->tls_key)
-        return trouble_about(t, c->tls_cert != NULL ? "tls-cert" : "tls-key",
+        return setting_error(t, c->tls_cert != NULL ? "tls-cert" : "tls-key",
                              "--tls-cert and --tls-key must be set together");
     if (!default_settings_finish(&c->defaults, c->settings, t) ||
         !alert_settings_check(&c->alerts, c->settings, t))
@@ -468,7 +468,7 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
         !cluster_check(&c->cluster, c->token != NULL || c->insecure, t))
         return false;
     if ((int64_t)c->limits.payload_bytes_max + LIMIT_AROUND_PAYLOAD > c->segment_bytes)
-        return trouble_about(t, "segment-bytes",
+        return setting_error(t, "segment-bytes",
                              "--payload-max %zu does not fit a segment of %" PRId64
                              " bytes (--segment-bytes)",
                              c->limits.payload_bytes_max, c->segment_bytes);

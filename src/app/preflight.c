@@ -53,10 +53,10 @@ static bool check_listeners(const struct cluster_settings *cluster, const struct
         if (d->instead != NULL) /* the server starts without it */
             continue;
         if (!listener_can_bind(d->host, error, sizeof error))
-            return trouble_about(t, d->name, "--%s: %s", d->name, error);
+            return setting_error(t, d->name, "--%s: %s", d->name, error);
         for (const struct door *earlier = all; earlier < d; earlier++) {
             if (collide(earlier, d))
-                return trouble_about(t, d->name, "--%s and --%s both use port %s", earlier->name,
+                return setting_error(t, d->name, "--%s and --%s both use port %s", earlier->name,
                                      d->name, d->port);
         }
     }
@@ -110,7 +110,7 @@ static struct directory inspect(const char *path) {
 static bool check_disk_limit(const struct config *c, int64_t segment_bytes, struct trouble *t) {
     int64_t min = log_bytes_max_min(segment_bytes);
     return c->data_bytes_max == 0 || c->data_bytes_max >= min ||
-           trouble_about(t, "data-max-bytes",
+           setting_error(t, "data-max-bytes",
                          "--data-max-bytes leaves no space for messages: set at least %" PRId64
                          "M, or create the log with a smaller --segment-bytes",
                          ((min - 1) >> 20) + 1);
@@ -123,7 +123,7 @@ bool preflight_new_log(const struct config *c, struct trouble *t) {
 
 bool preflight_payload(const struct config *c, size_t frame_bytes_max, struct trouble *t) {
     return c->limits.payload_bytes_max + LIMIT_AROUND_PAYLOAD <= frame_bytes_max ||
-           trouble_about(
+           setting_error(
                t, "payload-max",
                "data directory %s: its segments are too small for --payload-max %zu: their size is fixed when the log is created, and allows payloads of up to %zu bytes",
                c->data, c->limits.payload_bytes_max, frame_bytes_max - LIMIT_AROUND_PAYLOAD);
@@ -196,7 +196,7 @@ static bool check_directory(const struct config *c, struct trouble *t) {
         return false;
     const struct directory d = inspect(c->data);
     if (d.error != 0)
-        return trouble_about(t, "data", "data directory %s: %s", c->data, strerror(d.error));
+        return setting_error(t, "data", "data directory %s: %s", c->data, strerror(d.error));
     if (d.is_node && c->cluster.brokers == NULL)
         return trouble_say(
             t, "data directory %s: it belongs to a cluster node: set --cluster and --node",
@@ -215,7 +215,7 @@ static bool check_node_host(const char *host, struct trouble *t) {
     const char *colon = strchr(host, ':');
     bool has_port = (colon != NULL && colon == strrchr(host, ':')) || strstr(host, "]:") != NULL;
     return (!has_port && !is_wildcard(host) && strpbrk(host, " /") == NULL) ||
-           trouble_about(
+           setting_error(
                t, "node-host",
                "--node-host must be a host name or address that other nodes can reach, without a port");
 }
@@ -234,7 +234,7 @@ bool preflight_certificate(const struct config *c, const struct tls_context *tls
     char time[TIME_TEXT_SIZE];
     bool is_early = now < v.not_before;
     time_format(is_early ? v.not_before : v.not_after, time);
-    return trouble_about(t, "tls-cert", "TLS: certificate %s %s %s UTC", c->tls_cert,
+    return setting_error(t, "tls-cert", "TLS: certificate %s %s %s UTC", c->tls_cert,
                          is_early ? "is not valid before" : "expired at", time);
 }
 

@@ -13,7 +13,7 @@ bool reload_open_tls(const struct config *c, struct tls_context **ret_tls, struc
     *ret_tls =
         c->tls_cert != NULL ? tls_context_new(c->tls_cert, c->tls_key, error, sizeof error) : NULL;
     return *ret_tls != NULL || c->tls_cert == NULL ||
-           trouble_about(t,
+           setting_error(t,
                          span_starts_with(span_str(error), TLS_KEY_ERROR) ? "tls-key" : "tls-cert",
                          "TLS: %s", error);
 }

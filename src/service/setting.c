@@ -27,7 +27,7 @@ bool trouble_say(struct trouble *t, const char *format, ...) {
     return false;
 }
 
-bool trouble_about(struct trouble *t, const char *setting, const char *format, ...) {
+bool setting_error(struct trouble *t, const char *setting, const char *format, ...) {
     va_list args;
     va_start(args, format);
     describe(t, setting, NULL, format, args);
@@ -35,7 +35,7 @@ bool trouble_about(struct trouble *t, const char *setting, const char *format, .
     return false;
 }
 
-bool trouble_about_value(struct trouble *t, const void *value, const char *format, ...) {
+bool setting_value_error(struct trouble *t, const void *value, const char *format, ...) {
     va_list args;
     va_start(args, format);
     describe(t, NULL, value, format, args);

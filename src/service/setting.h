@@ -43,9 +43,9 @@ struct trouble {
 /* Returns false, always. */
 bool trouble_say(struct trouble *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The same, and sets `setting` or `value`. */
-bool trouble_about(struct trouble *t, const char *setting, const char *format, ...)
+bool setting_error(struct trouble *t, const char *setting, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-bool trouble_about_value(struct trouble *t, const void *value, const char *format, ...)
+bool setting_value_error(struct trouble *t, const void *value, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* For the option that getopt has just read. A shell splits `--chat slack: URL` into two arguments, so if the value ends with a colon, this

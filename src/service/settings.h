@@ -68,7 +68,7 @@ void settings_keep(struct settings *s, const struct settings *running);
 
 /* Puts the setting and its place before the error in `t`. Returns false. */
 bool settings_place_error(const struct settings *s, const struct given *g, struct trouble *t);
-/* Adds the line or the variable to an error from trouble_about or trouble_about_value. Leaves any other as it is. */
+/* Adds the line or the variable to an error from setting_error or setting_value_error. Leaves any other as it is. */
 void settings_add_place(const struct settings *s, struct trouble *t);
 
 /* Returns NULL if there is no setting of that name. The characters -, _ and . count as the same. */

@@ -196,14 +196,14 @@ bool sso_check(struct sso *s, const char *token, struct trouble *t) {
                           : !s->has_grant_setting ? "--sso-grant or --sso-user-grant"
                                                   : NULL;
     if (missing != NULL)
-        return trouble_about(t, s->proxy_count > 0 ? "sso-proxy" : "sso-secret-file",
+        return setting_error(t, s->proxy_count > 0 ? "sso-proxy" : "sso-secret-file",
                              "single sign-on also requires %s", missing);
     if (token == NULL)
-        return trouble_about(t, "sso-proxy",
+        return setting_error(t, "sso-proxy",
                              "single sign-on requires --token-file or --token: without a server "
                              "token, a request without credentials has full access");
     if (sso_is_secret(s, span_str(token)))
-        return trouble_about(t, "sso-secret-file",
+        return setting_error(t, "sso-secret-file",
                              "the secret in --sso-secret-file must differ from the server token");
     s->version = hash64(buf_span(&s->secret), s->version);
     return true;

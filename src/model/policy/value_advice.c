@@ -59,9 +59,8 @@ static struct fallback fallback_of(const char *field, enum value_kind kind,
     while (policy_row_next(&row) && strcmp(policy_row_path(&row, path), field) != 0)
         continue;
     const bool is_objective = row.parent != NULL && row.parent->members == objective_fields;
-    const bool may_remove = row.field->is_nullable ||
-
-                            span_starts_with(span_str(field), "protocols.");
+    const bool may_remove =
+        row.field->is_nullable || span_starts_with(span_str(field), "protocols.");
     struct fallback f = {.no_limit = row.field->is_nullable ? "null" : NULL};
     if (is_objective)
         f.no_limit = spelling == SPELLING_UNITS ? "off" : "\"off\"";

@@ -204,7 +204,7 @@ static bool are_permissions_sensible(const struct identities *who, struct troubl
         else if (i > 0 && span_equal(p->user, p[-1].user) && span_equal(p->vhost, p[-1].vhost))
             why = "is given twice for that user and vhost";
         if (why != NULL)
-            return trouble_about_value(trouble, p->user.p, "--amqp-permission '%.*s %.*s ...': %s",
+            return setting_value_error(trouble, p->user.p, "--amqp-permission '%.*s %.*s ...': %s",
                                        (int)p->user.n, (const char *)p->user.p, (int)p->vhost.n,
                                        (const char *)p->vhost.p, why);
     }
@@ -217,7 +217,7 @@ bool amqp_settings_check(void *settings, const struct common_settings *common,
     identities_sort(t->who);
     return are_permissions_sensible(t->who, trouble) &&
            (t->tls_host == NULL || common->has_tls ||
-            trouble_about(trouble, "amqps", "--amqps needs --tls-cert and --tls-key"));
+            setting_error(trouble, "amqps", "--amqps needs --tls-cert and --tls-key"));
 }
 
 unsigned amqp_settings_doors(const void *settings, struct door doors[FRONT_DOORS]) {

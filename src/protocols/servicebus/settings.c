@@ -60,7 +60,7 @@ bool sb_settings_check(void *settings, const struct common_settings *common, str
     for (unsigned i = 0; i < s->key_count; i++) {
         const struct sb_key *k = &s->keys[i];
         if (!identity_exists(s->identities, k->user))
-            return trouble_about_value(
+            return setting_value_error(
                 t, k->name.p,
                 "--servicebus-key %.*s:...: there is no user '%.*s': --amqp-user names "
                 "the users, and NAME:KEY:USER assigns the key",

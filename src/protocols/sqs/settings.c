@@ -164,10 +164,10 @@ bool sqs_settings_check(void *settings, const struct common_settings *common, st
     for (unsigned i = 0; i < s->key_count; i++) {
         const struct access_key *k = &s->keys[i];
         if (i > 0 && compare(k - 1, k) == 0)
-            return trouble_about_value(t, k->id.p, "--sqs-key %.*s:...: is given twice",
+            return setting_value_error(t, k->id.p, "--sqs-key %.*s:...: is given twice",
                                        (int)k->id.n, (const char *)k->id.p);
         if (!identity_exists(s->who, k->user))
-            return trouble_about_value(
+            return setting_value_error(
                 t, k->id.p,
                 "--sqs-key %.*s:...: there is no user '%.*s': --amqp-user names "
                 "the users, and KEY:SECRET:USER assigns the key",
