@@ -18,6 +18,7 @@ SET_UP_PATIENCE_SECONDS = 120
 VERDICT_SECONDS = 60  # by then, failures have lasted long enough to page
 DEATH_VERDICT_SECONDS = 75  # a death may wait 15 s for its error report or its retry, and is judged at the end of that minute
 CLOCK_STEP_SECONDS = 15  # too short to skip a verdict
+DELIVERY_PATIENCE_SECONDS = 2  # after a step of the clock; some consumers keep a failed message in flight
 ALERT_CHECK_SECONDS = 3  # the server checks every two seconds
 PAGE_PATIENCE_SECONDS = 120
 
@@ -229,10 +230,11 @@ class Drill:
         """Waits for a step of the set-up. Its failure is an error in the drill, never a known failure."""
         assert self.wait(condition, SET_UP_PATIENCE_SECONDS), f"timed out: {step}\n{self.status()}\n{self._output()}"
 
-    def advance(self, seconds):
+    def advance(self, seconds, awaits_deliveries=False):
         """Lets this much of the server's time pass, and then waits for a check of the alerts.
 
         The server checks its alerts after every step, but before it reviews the incidents. Only the next step reports a new one.
+        The steps take less time than a handler does, unless `awaits_deliveries` lets the messages in flight end after each.
         """
         if not self.clock:
             time.sleep(seconds + ALERT_CHECK_SECONDS)
@@ -243,6 +245,8 @@ class Drill:
             self.clock.shift(f"+{self.skipped_seconds}")
             for _ in range(2):  # the first request may arrive in a turn that began before the shift
                 self.status()
+            if awaits_deliveries:
+                self.wait(lambda: self.status()["counts"]["processing"] == 0, DELIVERY_PATIENCE_SECONDS, is_renewed=False)
 
     def expect(self, expectation, is_met, detail):
         self._check_harness()
@@ -256,10 +260,10 @@ class Drill:
     def expect_no_pause(self):
         """A fleet has kept processing orders since the ledger's last switch. A single worker may pause, if only to restart."""
 
-    def expect_page(self, number):
+    def expect_page(self, number, awaits_deliveries=False):
         """Lets the current problem last until it has paged. That page must have this number."""
         if self.clock and len(self.pages()) < number:
-            self.advance(VERDICT_SECONDS)
+            self.advance(VERDICT_SECONDS, awaits_deliveries)
         self.wait(lambda: len(self.pages()) >= number, PAGE_PATIENCE_SECONDS, is_renewed=False)
         self._expect_page_count(number)
 

@@ -466,7 +466,7 @@ def bad_tenant(drill):
         drill.adapter.allow_attempts(10)
     fail_tenant()
     slowdown = drill.slowdown()
-    drill.expect_page(1)
+    drill.expect_page(1, awaits_deliveries=True)  # a minute without a failed probe would look like a recovery, and risk a last delivery
     drill.ledger.switch(healthy)
     expect_all_survive(drill)
     drill.expect("names-key", slowdown and '"tenant-0"' in slowdown["summary"], slowdown)
