@@ -86,6 +86,12 @@ def test_a_black_hole(work, connect, queue, proxy, route, has_head):
 
 @each_route
 def test_across_a_kill_of_the_server(work, connect, queue, proxy, route):
+    def relay_with_time(exchange):
+        """A restarted test clock stands in 1970. A lease granted then would expire at the test's next request."""
+        exchange.headers["X-Now"] = at(0)
+        proxy.relay_or_lose(exchange)
+
+    proxy.intercept = relay_with_time
     restarted = threading.Event()
     proxy.lose_reply(route, FAULTS["502"])
     proxy.may_reclaim = restarted.is_set
