@@ -185,16 +185,19 @@ static bool has_stopped(const struct selection *s, const struct group_view *g) {
            !is_in_incident(&s->watch->state, s->causes->incident, g);
 }
 
-/* A declaration is exact, so this includes muted causes. */
+/* A declaration is exact, so the deaths of muted causes count too. */
 static bool is_on_page(const struct selection *s, const struct group_view *g) {
     const struct incident_view *lead = s->causes->objective;
-    if (g->key == lead->cause || lead->incident->kind != INCIDENT_DYING)
+    const enum incident_kind kind = lead->incident->kind;
+    if (g->key == lead->cause || (kind != INCIDENT_DYING && kind != INCIDENT_UNATTENDED))
         return g->key == lead->cause;
+    if (kind == INCIDENT_UNATTENDED && (g->rules->is_muted || g->state == GROUP_RESOLVED))
+        return false;
     const struct incident_list list = engine_incidents(s->engine, watch_name(s->watch));
     const struct error_id error = error_id_of(g->key, g->title);
     bool has_own = false, is_further_error = false;
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
-        if (x->kind != INCIDENT_DYING || g->last_seen < x->harm.first_at)
+        if (x->kind != kind || g->last_seen < x->harm.first_at)
             continue;
         if (error_id_equal(x->harm.error, error) && x->page == lead->incident->page)
             return true;

@@ -124,7 +124,7 @@ static bool failing_persists(struct notifier *n, size_t i, struct incident *x) {
 
 static bool open_unhealthy(struct notifier *n, size_t i) {
     const struct health health = engine_health(n->all.engine, n->now, watch_name(n->watch));
-    if (!health_is_bad(&health))
+    if (!health_has_current_problem(&health))
         return false;
     unhealthy_open_incidents(n->watch, i, &health, n->all, n->now);
     return true;
@@ -139,9 +139,11 @@ static bool must_send_unhealthy(struct notifier *n, size_t i, const struct incid
 }
 
 static bool stays_unhealthy(struct notifier *n, size_t i, struct incident *x) {
-    (void)i;
-    return notifier_queue(n) != NULL &&
-           holds_or_awaits_evidence(n, x, unhealthy_persists(n->watch, x, n->all.engine, n->now));
+    if (notifier_queue(n) == NULL)
+        return false;
+    const bool has_cleared = x->clear_since != 0 && n->now - x->clear_since >= CLEAR_MS;
+    return holds_or_awaits_evidence(n, x, unhealthy_persists(n->watch, x, n->all.engine, n->now)) ||
+           unhealthy_awaits_pages(n->watch, i, x, has_cleared, n->all.engine);
 }
 
 /* The queue has recovered when its last subject ends. */

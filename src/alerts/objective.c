@@ -18,8 +18,9 @@ static struct incident *find_part(const struct watch *w, size_t i, uint64_t page
 
 /* With `share_incidents`, queues share the page of an error, and that of lateness or of silence. A schedule is its queue's own. */
 static struct error_set subject_of(const struct objective_incident *incident) {
-    switch (incident->kind) {
+    switch (incident_first_kind(incident)) {
     case INCIDENT_DYING:
+    case INCIDENT_UNATTENDED:
         return (struct error_set){.hashes = {incident->harm.error.title_hash}};
     case INCIDENT_SCHEDULE:
         return (struct error_set){.hashes = {incident->schedule}};
@@ -27,16 +28,16 @@ static struct error_set subject_of(const struct objective_incident *incident) {
     case INCIDENT_SILENT:
         break;
     }
-    return (struct error_set){.hashes = {UINT64_MAX - incident->kind}};
+    return (struct error_set){.hashes = {UINT64_MAX - incident_first_kind(incident)}};
 }
 
 void objective_open_pages(struct watch *w, size_t i, struct incident_context all, int64_t now) {
     const struct incident_list list = engine_incidents(all.engine, watch_name(w));
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
         const struct incident part = {
-            .cause = x->page, .objective_kind = x->kind, .errors = subject_of(x)};
+            .cause = x->page, .objective_kind = incident_first_kind(x), .errors = subject_of(x)};
         if (find_part(w, i, x->page) == NULL)
-            incident_add_page(w, i, part, x->kind != INCIDENT_SCHEDULE, all, now);
+            incident_add_page(w, i, part, part.objective_kind != INCIDENT_SCHEDULE, all, now);
     }
 }
 
@@ -86,7 +87,8 @@ enum page_state objective_page_state(const struct watch *w, const struct engine 
     if (next_on_page(list, part->cause, 0) != NULL)
         return PAGE_OPEN;
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
-        if (x->kind == part->objective_kind && x->id <= part->cause && part->cause <= x->last_id)
+        if ((x->kind == part->objective_kind || x->kind == INCIDENT_UNATTENDED) &&
+            x->id <= part->cause && part->cause <= x->last_id)
             return PAGE_MERGED;
     return PAGE_ENDED;
 }
@@ -103,7 +105,7 @@ static void begin_incident(struct json_writer *out, const struct incident *part)
 static void add_others(struct incident_list list, const struct objective_incident *lead,
                        struct buf *out) {
     size_t count = 0;
-    const char *noun = lead->kind == INCIDENT_DYING      ? "error"
+    const char *noun = lead->kind == INCIDENT_DYING || lead->kind == INCIDENT_UNATTENDED ? "error"
                        : lead->kind == INCIDENT_SCHEDULE ? "schedule"
                                                          : "incident";
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
@@ -114,13 +116,23 @@ static void add_others(struct incident_list list, const struct objective_inciden
         buf_printf(out, "; this page has %zu more %s%s", count, noun, count > 1 ? "s" : "");
 }
 
-/* Among the incidents that have not been reported, or else among all: the one with most deaths, or the first. */
-static const struct objective_incident *find_lead(struct incident_list list,
-                                                  const struct incident *part) {
+/* A muted cause leads a page only if it is alone. */
+static uint64_t weight_of(const struct watch *w, const struct engine *e,
+                          const struct objective_incident *incident, int64_t now) {
+    if (engine_error_facts(e, now, watch_name(w), incident_error(incident)).is_muted)
+        return 0;
+    return incident->kind == INCIDENT_UNATTENDED ? incident->letters : incident->harm.deaths;
+}
+
+/* Among the incidents that have not been reported, or else among all: the one with most deaths or letters, or the first. */
+static const struct objective_incident *find_lead(const struct watch *w, const struct engine *e,
+                                                  const struct incident *part, int64_t now) {
+    const struct incident_list list = engine_incidents(e, watch_name(w));
     const struct objective_incident *lead = next_on_page(list, part->cause, part->objective_id);
     lead = lead != NULL ? lead : next_on_page(list, part->cause, 0);
     for (const struct objective_incident *x = lead; (x = next_on_page(list, part->cause, x->id));)
-        if (lead->kind == INCIDENT_DYING && x->harm.deaths > lead->harm.deaths)
+        if ((lead->kind == INCIDENT_DYING || lead->kind == INCIDENT_UNATTENDED) &&
+            weight_of(w, e, x, now) > weight_of(w, e, lead, now))
             lead = x;
     return lead;
 }
@@ -129,7 +141,8 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
                           const struct queue_view *q, const struct incident *part, int64_t now,
                           struct buf *body) {
     const struct incident_list list = engine_incidents(e, watch_name(w));
-    const struct incident_view v = engine_incident(e, now, watch_name(w), find_lead(list, part));
+    const struct incident_view v =
+        engine_incident(e, now, watch_name(w), find_lead(w, e, part, now));
     struct causes c;
     alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
     c.incident = part->id;
@@ -200,11 +213,12 @@ static void find_subject(const struct watch *w, struct engine *e, enum incident_
         [INCIDENT_LATE] = "late messages",
         [INCIDENT_DYING] = "dying messages",
         [INCIDENT_SILENT] = "a time without successes",
-        [INCIDENT_SCHEDULE] = "a broken schedule"};
+        [INCIDENT_SCHEDULE] = "a broken schedule",
+        [INCIDENT_UNATTENDED] = "unattended dead letters"};
     const struct group_query query = {
         .queue = watch_name(w), .with_empty = true, .with_retrying = true, .limit = SIZE_MAX};
     uint64_t ignored;
-    if (kind == INCIDENT_DYING)
+    if (kind == INCIDENT_DYING || kind == INCIDENT_UNATTENDED)
         engine_groups(e, now, &query, match_error, s, &ignored);
     const bool has_error = s->name.n > 0;
     if (kind == INCIDENT_SCHEDULE &&

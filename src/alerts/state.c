@@ -98,7 +98,7 @@ void alert_state_restore_health(struct alert_state *s, struct span json, struct 
 
 /* While an incident has lost its evidence, a snapshot would tell the next start that the queue has recovered. */
 static bool needs_snapshot(const struct alert_state *s, const struct health *h) {
-    bool is_needed = health_is_bad(h);
+    bool is_needed = health_has_current_problem(h);
     for (size_t i = 0; i < s->count; i++) {
         if (is_about_health(&s->incidents[i]) && s->incidents[i].restored_at != 0)
             return false;

@@ -18,6 +18,7 @@ enum {
     PART_SCHEDULE,
     PART_LATENESS, /* a stall that follows from failures which have paged */
     PART_DROPS,
+    PART_OPEN_PAGE, /* its problem has ended, but the recovery waits for the queue's pages */
 };
 
 struct news_search {
@@ -208,7 +209,7 @@ static void take_earlier_parts(struct news_search *s, const struct objective_inc
     told->mixed_id = incident->id;
     struct alert_state *state = &s->watch->state;
     for (struct incident *part = state->incidents; part < state->incidents + state->count; part++) {
-        const bool is_about_error = part->cause == PART_UNEXPLAINED || part->cause > PART_DROPS;
+        const bool is_about_error = part->cause == PART_UNEXPLAINED || part->cause > PART_OPEN_PAGE;
         if (is_about_error && part->objective_id == 0 && part->until <= incident->harm.last_at &&
             incident_belongs_to(part, s->watch, s->alert)) {
             part->objective_id = incident->id;
@@ -240,7 +241,8 @@ static void add_missed_objectives(struct news_search *s, const struct health *h)
         const struct incident_parts parts = incident_parts_of(s->watch, s->alert);
         const bool is_full =
             x->kind == INCIDENT_SCHEDULE && parts.count + s->count >= PARTS_PER_ALERT_MAX;
-        if (!x->is_active || is_full || has_reported(s->watch, s->alert, x))
+        if (!x->is_active || x->kind == INCIDENT_UNATTENDED || is_full ||
+            has_reported(s->watch, s->alert, x))
             continue;
         const struct incident_view v = engine_incident(s->all.engine, s->now, queue, x);
         struct incident part = part_for(s, &v);
@@ -286,10 +288,18 @@ static bool is_about_late_run(const struct health *h) {
     return h->rule == HEALTH_RULE_SCHEDULE && h->schedules.newest.is_late_message;
 }
 
+/* The next problem is news, and its end brings the recovery. */
+static void remove_awaited_recovery(struct watch *w, size_t i) {
+    const struct incident *part = incident_parts_of(w, i).newest;
+    if (part != NULL && part->cause == PART_OPEN_PAGE)
+        alert_state_remove(&w->state, (size_t)(part - w->state.incidents));
+}
+
 /* One trigger covers all errors that have appeared by then, because an outage often has several. */
 void unhealthy_open_incidents(struct watch *w, size_t i, const struct health *health,
                               struct incident_context all, int64_t now) {
     struct news_search s = {.watch = w, .alert = i, .all = all, .now = now};
+    remove_awaited_recovery(w, i);
     join_consequences(w, i, health, all.engine, now);
     const size_t known = incident_parts_of(w, i).count;
     if (known < PARTS_PER_ALERT_MAX)
@@ -331,7 +341,7 @@ static bool is_about_active_incident(const struct watch *w, const struct inciden
     const struct incident_list list = engine_incidents(e, watch_name(w));
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
         if (x->id == part->objective_id)
-            return x->is_active;
+            return x->is_active && x->kind != INCIDENT_UNATTENDED;
     return false;
 }
 
@@ -340,7 +350,8 @@ static bool is_about_active_incident(const struct watch *w, const struct inciden
 bool unhealthy_persists(const struct watch *w, const struct incident *part, struct engine *e,
                         int64_t now) {
     const struct health h = engine_health(e, now, watch_name(w));
-    const bool is_bad = h.state != HEALTH_HEALTHY || h.awaits_success;
+    const bool is_bad =
+        (h.state != HEALTH_HEALTHY && h.rule != HEALTH_RULE_UNATTENDED) || h.awaits_success;
     const bool is_missed = is_about_active_incident(w, part, e);
     if (is_missed || part->is_recurrence)
         return is_missed && is_bad;
@@ -357,4 +368,20 @@ bool unhealthy_persists(const struct watch *w, const struct incident *part, stru
         return has_outage(&h) || h.awaits_success ||
                now - h.objectives.excess.died_at < HEALTH_SILENCE_MS;
     return is_bad;
+}
+
+/* PagerDuty announces no recovery, and its incident must end with its problem. */
+bool unhealthy_awaits_pages(struct watch *w, size_t i, struct incident *part, bool has_cleared,
+                            const struct engine *e) {
+    if (!has_cleared && part->cause != PART_OPEN_PAGE)
+        return false;
+    if (w->alerts->items[i].format == ALERT_PAGERDUTY || part->until == 0 ||
+        incident_parts_of(w, i).count > 1 || engine_incidents(e, watch_name(w)).count == 0)
+        return false;
+    w->state.is_changed |= part->cause != PART_OPEN_PAGE;
+    part->cause = PART_OPEN_PAGE;
+    part->errors = (struct error_set){.hashes = {PART_OPEN_PAGE}};
+    part->objective_id = 0;
+    part->is_recurrence = false;
+    return true;
 }

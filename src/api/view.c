@@ -540,6 +540,8 @@ static void put_inherited_objectives(struct json_writer *w, const struct objecti
         json_put_str(w, "dead_per_hour");
     if (inherited & OBJECTIVE_SUCCESS)
         json_put_str(w, "success_seconds");
+    if (inherited & OBJECTIVE_TRIAGE)
+        json_put_str(w, "triage_seconds");
     json_end(w, ']');
 }
 
@@ -564,6 +566,8 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
         view_number(w, "success_seconds", (uint64_t)declared->success_ms / 1000);
         view_number(w, "silent_seconds", (uint64_t)v->silent_ms / 1000);
     }
+    if (declared->triage_ms != 0)
+        view_number(w, "triage_seconds", (uint64_t)declared->triage_ms / 1000);
     json_name(w, "missed");
     json_begin(w, '[');
     if (v->misses_finish_time)
@@ -572,6 +576,8 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
         json_put_str(w, v->limit.is_hourly ? "dead_per_hour" : "dead_share");
     if (v->misses_success_time)
         json_put_str(w, "success_seconds");
+    if (v->misses_triage_time)
+        json_put_str(w, "triage_seconds");
     json_end(w, ']');
     view_flag(w, "default",
               objectives_are_set(declared) &&

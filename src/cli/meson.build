@@ -115,6 +115,7 @@ core_sources += files(
   'policy/topology.c',
   'shared/assignment.c',
   'shared/chart.c',
+  'shared/comparison.c',
   'shared/find_message.c',
   'shared/letters.c',
   'shared/line_diff.c',

@@ -28,6 +28,10 @@ struct incident_list engine_incidents(const struct engine *e, struct span queue)
 struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,
                                      const struct objective_incident *incident);
 
+/* For a queue with incidents. */
+struct error_facts engine_error_facts(const struct engine *e, int64_t now, struct span queue,
+                                      struct error_id error);
+
 /* A queue's objectives, and the figures that they are compared with. */
 struct objective_view {
     struct objectives declared;
@@ -36,7 +40,7 @@ struct objective_view {
     double excess; /* in messages */
     struct death_limit limit;
     int64_t silent_ms; /* with `success_ms`: since the last success, or the declaration */
-    bool misses_finish_time, misses_death_limit, misses_success_time;
+    bool misses_finish_time, misses_death_limit, misses_success_time, misses_triage_time;
     bool lacks_successes; /* it only collects letters */
 };
 

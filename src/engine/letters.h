@@ -229,6 +229,7 @@ struct group_view {
     int64_t first_seen, last_seen;
     enum group_state state; /* resolved also when no letter is dead or open any more */
     int64_t state_at;
+    int64_t acknowledged_until; /* 0 unless it is acknowledged; the time may have passed */
     int64_t announce_at;  /* alerts treat its first or regressing death as no earlier than this */
     int64_t regressed_at; /* 0 = never: it was resolved, and then another letter came */
     int64_t quiet_ms;     /* how long it had been quiet then */
@@ -278,6 +279,7 @@ uint64_t engine_failing_causes(const struct engine *e, int64_t now, struct span 
 struct group_change {
     bool has_state, has_owner, has_note;
     enum group_state state;
+    int64_t acknowledged_ms; /* with GROUP_ACKNOWLEDGED; 0 for the default */
     struct span owner, note; /* at most LIMIT_OWNER, LIMIT_NOTE */
     /* At most one of has_merge and has_split. A key of 0 or an empty field undoes the decision. */
     bool has_muted, has_merge, has_split;

@@ -158,7 +158,8 @@ static struct health judge_failures(const struct health_facts *f) {
 }
 
 static bool has_late_retries(const struct health_facts *f) {
-    return f->objectives.late_since != 0 && f->objectives.stage == DUE_RETRYING;
+    return f->objectives.late_since != 0 && f->objectives.stage == DUE_RETRYING &&
+           !f->objectives.is_postponed;
 }
 
 /* A message that kept failing or waiting has died, which ends its rule, but nothing has succeeded. */
@@ -198,7 +199,7 @@ enum late_reason health_late_reason(const struct health_facts *f, enum due_stage
     case DUE_RUNNING:
         return LATE_RUNNING;
     case DUE_RETRYING:
-        return LATE_RETRYING;
+        return f->objectives.is_postponed ? LATE_POSTPONED : LATE_RETRYING;
     case DUE_READY:
         break;
     }
@@ -282,6 +283,9 @@ struct health health_judge(const struct health_facts *f) {
                     f->schedules.count);
     if (f->objectives.silent_since != 0 && h.state < HEALTH_STALLED)
         h = verdict(HEALTH_STALLED, HEALTH_RULE_SILENT, f->objectives.silent_since, 0);
+    if (f->objectives.unattended.letters > 0 && h.state == HEALTH_HEALTHY)
+        h = verdict(HEALTH_DEGRADED, HEALTH_RULE_UNATTENDED, f->objectives.unattended.since,
+                    f->objectives.unattended.letters);
     h.schedules = f->schedules;
     h.all_fail = !failures.has_suspect &&
                  (failures.state == HEALTH_FAILING ||

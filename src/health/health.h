@@ -41,6 +41,7 @@ enum health_rule {
     HEALTH_RULE_SUSPECT,
     HEALTH_RULE_LOOP,
     HEALTH_RULE_SCHEDULE,
+    HEALTH_RULE_UNATTENDED,
 };
 
 /* The reasons for HEALTH_RULE_LATE and HEALTH_RULE_DROPS. */
@@ -52,6 +53,7 @@ enum late_reason {
     LATE_BLOCKED,
     LATE_RUNNING,
     LATE_RETRYING,
+    LATE_POSTPONED,
     LATE_FAILING,    /* it waits behind failures */
     LATE_DOWNTIME,   /* only of an incident */
     LATE_NO_SUCCESS, /* only of drops */
@@ -64,12 +66,21 @@ struct producer_refusal {
     bool lacks_memory; /* and not disk space */
 };
 
+/* The letters that keep a page open. Zeros if there are none. */
+struct unattended_facts {
+    int64_t since;
+    uint64_t letters;
+    uint64_t cause; /* the key of the leading one, or 0 */
+};
+
 /* A queue's objectives, and its current figures for them. */
 struct objective_facts {
     struct objectives declared;
     int64_t late_since; /* 0 if `finish_ms` holds */
     int64_t age_ms;     /* of the oldest unfinished message, with `finish_ms` */
     enum due_stage stage;
+    bool is_postponed; /* the late message of the stage DUE_RETRYING has not failed */
+    struct unattended_facts unattended;
     struct drop_facts drops;
     struct death_limit limit;
     struct death_excess excess; /* advanced to the present */
@@ -165,6 +176,11 @@ static inline bool rule_misses_finish_time(enum health_rule rule) {
 
 static inline bool health_is_bad(const struct health *h) {
     return h->state >= HEALTH_DEGRADED;
+}
+
+/* Unattended letters are for the pager. They can stay for days, and must not hide the next problem from the alert `unhealthy`. */
+static inline bool health_has_current_problem(const struct health *h) {
+    return health_is_bad(h) && h->rule != HEALTH_RULE_UNATTENDED;
 }
 
 /* The recent counts of one cause. */

@@ -1,13 +1,14 @@
 #include "health/incident_deaths.h"
 
 #include "base/mem.h"
+#include "health/incident_known.h"
 #include "health/incident_list.h"
+#include "health/incident_triage.h"
 
 #include <string.h>
 #include <sys/param.h>
 
 enum {
-    MINUTE_MS = 60 * 1000,
     /* I2. The first two apply where no death is tolerated. */
     ACTIVE_PAGES_MAX = 3,
     ACTIVE_ERRORS_MAX = DYING_ACTIVE_MAX - 1,
@@ -18,10 +19,6 @@ enum {
     ERROR_WAIT_MS = 15 * 1000,
     ERROR_WAIT_IN_INCIDENT_MS = 5 * MINUTE_MS,
 };
-
-static int64_t end_of_minute(int64_t at) {
-    return at - at % MINUTE_MS + MINUTE_MS;
-}
 
 /* -- deaths that belong to no incident yet ----------------------------------------------------- */
 
@@ -36,6 +33,7 @@ static struct harm take_pending(struct incident_state *s, uint32_t index) {
 static bool join_pending(struct incident_state *s, const struct pending_deaths *deaths) {
     for (uint32_t i = 0; i < s->pending_count; i++) {
         if (s->pending[i].judge_at == deaths->judge_at &&
+            s->pending[i].is_known == deaths->is_known &&
             error_id_equal(s->pending[i].harm.error, deaths->harm.error)) {
             harm_add(&s->pending[i].harm, &deaths->harm);
             return true;
@@ -64,15 +62,28 @@ static void add_pending(struct incident_state *s, struct pending_deaths deaths) 
         s->pending[s->pending_count++] = deaths;
 }
 
-/* The index of the most frequent error among the tolerated deaths, or -1. */
-static int most_frequent(const struct incident_state *s) {
-    int found = -1;
+/* A muted cause leads only if it is alone, and several errors only if no single one is left. */
+static int lead_rank(const struct incident_state *s, const struct death_facts *d,
+                     struct error_id error) {
+    if (error_id_is_mixed(error))
+        return 0;
+    return d->objectives->triage_ms != 0 && error_facts_of(d, error, s->minute_end).is_muted ? 1
+                                                                                             : 2;
+}
+
+/* The index of the error that leads the tolerated deaths, or -1. */
+static int find_lead(const struct incident_state *s, const struct death_facts *d) {
+    int found = -1, found_rank = -1;
     for (uint32_t i = 0; i < s->pending_count; i++) {
+        if (s->pending[i].judge_at != 0)
+            continue;
         const struct harm *harm = &s->pending[i].harm;
-        if (s->pending[i].judge_at == 0 &&
-            (found < 0 || error_id_is_mixed(s->pending[found].harm.error) ||
-             (!error_id_is_mixed(harm->error) && harm->deaths > s->pending[found].harm.deaths)))
+        const int rank = lead_rank(s, d, harm->error);
+        if (rank > found_rank ||
+            (rank == found_rank && harm->deaths > s->pending[found].harm.deaths)) {
             found = (int)i;
+            found_rank = rank;
+        }
     }
     return found;
 }
@@ -83,6 +94,24 @@ static void forget_tolerated(struct incident_state *s) {
             (void)take_pending(s, i);
     s->unreported = 0;
     s->unreported_counts = (struct finish_counts){0};
+}
+
+/* A person may have acknowledged a cause after its deaths were tolerated. This asks for the cause alone, and not for its title. */
+static void forget_acknowledged(struct incident_state *s, const struct death_facts *d) {
+    for (uint32_t i = s->pending_count; i-- > 0;) {
+        const struct error_id cause = {s->pending[i].harm.error.cause, ERROR_UNKNOWN.title_hash};
+        if (s->pending[i].judge_at == 0 && error_facts_of(d, cause, s->minute_end).is_acknowledged)
+            s->unreported -= (int64_t)take_pending(s, i).deaths * EXCESS_PER_LETTER;
+    }
+    s->unreported = MAX(s->unreported, 0);
+}
+
+/* The messages whose death may still have to be judged. */
+static uint64_t count_undecided(const struct incident_state *s, const struct death_facts *d) {
+    uint64_t count = d->retrying;
+    for (uint32_t i = 0; i < s->pending_count; i++)
+        count += s->pending[i].judge_at != 0 ? s->pending[i].harm.deaths : 0;
+    return count;
 }
 
 /* -- the end of a minute ----------------------------------------------------------------------- */
@@ -102,12 +131,13 @@ static bool join_active(struct incident_state *s, const struct harm *deaths) {
 
 /* I2. With a limit above 0, the errors of an outage open one after another, so naming more of them could take a second page. Acknowledged
  * errors stay active for a day, and would leave new ones without a page of their own for as long. */
-static bool has_room_for_error(const struct incident_state *s, struct death_limit limit) {
+static bool has_room_for_error(const struct incident_state *s, const struct death_facts *d,
+                               struct death_limit limit) {
     unsigned errors = 0, pages = 0;
     uint64_t last_page = 0; /* the incidents of a page are adjacent among the dying ones */
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
         if (x->kind == INCIDENT_DYING && x->is_active &&
-            !incident_is_acknowledged(x, s->minute_end)) {
+            !error_facts_of(d, x->harm.error, s->minute_end).is_acknowledged) {
             errors++;
             pages += x->page != last_page;
             last_page = x->page;
@@ -120,23 +150,37 @@ static bool has_room_for_error(const struct incident_state *s, struct death_limi
     return pages < ACTIVE_PAGES_MAX || incident_list_dying_page(s, s->minute_end) != 0;
 }
 
-static void open_dying(struct incident_state *s, struct harm deaths, struct finish_counts counts) {
+static struct objective_incident *open_dying(struct incident_state *s, struct harm deaths,
+                                             struct finish_counts counts) {
     struct objective_incident *incident =
         incident_list_open(s, INCIDENT_DYING, s->minute_end, deaths);
     incident->counts = counts;
     death_history_add(&incident->history, 1, deaths.minute_deaths);
     incident->harm.minute_deaths = 0;
     incident_list_share_page(s, incident);
+    return incident;
 }
 
-/* With a limit of 0, each error gets an incident. Otherwise only the most frequent one does. */
-static void report_tolerated(struct incident_state *s, struct death_limit limit) {
-    for (int index; (index = most_frequent(s)) >= 0;) {
+/* A muted cause joins any active incident about deaths. */
+static void join_page(struct incident_state *s, const struct death_facts *d,
+                      struct objective_incident *incident) {
+    if (triage_join_page(s, d, s->minute_end) ||
+        !error_facts_of(d, incident->harm.error, s->minute_end).is_muted)
+        return;
+    for (const struct objective_incident *x = s->open; x < incident; x++)
+        if (x->kind == INCIDENT_DYING && x->is_active)
+            incident->page = x->page;
+}
+
+/* With a limit of 0, each error gets an incident. Otherwise only the leading one does. */
+static void report_tolerated(struct incident_state *s, const struct death_facts *d,
+                             struct death_limit limit) {
+    for (int index; (index = find_lead(s, d)) >= 0;) {
         struct harm deaths = take_pending(s, (uint32_t)index);
         if (!join_active(s, &deaths)) {
-            if (!has_room_for_error(s, limit))
+            if (!has_room_for_error(s, d, limit))
                 deaths.error = ERROR_MIXED;
-            open_dying(s, deaths, s->unreported_counts);
+            join_page(s, d, open_dying(s, deaths, s->unreported_counts));
         }
         if (limit.allowed > 0)
             break;
@@ -152,14 +196,19 @@ static uint64_t assign_deaths(struct incident_state *s) {
             i++;
             continue;
         }
+        const bool is_known = s->pending[i].is_known;
         struct harm deaths = take_pending(s, i);
         deaths.minute_deaths = deaths.deaths;
         count += deaths.deaths;
-        if (!join_active(s, &deaths)) {
+        i = 0; /* the list may change before i */
+        if (join_active(s, &deaths))
+            continue;
+        if (is_known) {
+            known_deaths_add(s, &deaths);
+        } else {
             s->unreported += (int64_t)deaths.deaths * EXCESS_PER_LETTER;
             add_pending(s, (struct pending_deaths){.harm = deaths});
         }
-        i = 0; /* the list may have changed before i */
     }
     return count;
 }
@@ -171,43 +220,97 @@ static void add_counts(struct finish_counts *to, struct finish_counts more) {
 
 static void deactivate(struct objective_incident *incident) {
     incident->is_active = false;
-    incident->acknowledged_at = 0;
-    incident->history = (struct death_history){.peak = incident->history.peak};
+    incident->history = (struct death_history){.peak = death_history_peak(&incident->history)};
 }
 
-/* The deaths of the last five minutes, and their letters, move to a new incident. */
-static void open_surge(struct incident_state *s, struct objective_incident *old,
-                       struct finish_counts counts) {
-    struct harm surge = old->harm;
-    surge.first_at = MAX(surge.first_at, surge.last_at + 1 - (int64_t)SURGE_MINUTES * MINUTE_MS);
-    surge.harmed_at = s->minute_end - 1;
-    surge.deaths = death_history_recent(&old->history);
-    surge.lost = MIN(surge.lost, surge.deaths);
-    surge.minute_deaths = old->history.minutes[0];
+/* The deaths of the last five minutes. */
+static struct harm recent_harm(const struct incident_state *s, struct harm harm,
+                               const struct death_history *history) {
+    harm.first_at = MAX(harm.first_at, harm.last_at + 1 - (int64_t)SURGE_MINUTES * MINUTE_MS);
+    harm.harmed_at = s->minute_end - 1;
+    harm.deaths = death_history_recent(history);
+    harm.lost = MIN(harm.lost, harm.deaths);
+    harm.minute_deaths = history->minutes[0];
+    return harm;
+}
+
+/* `counts` are those of the last minute. */
+static void open_surge(struct incident_state *s, struct harm surge, struct finish_counts counts) {
     counts.finished += surge.deaths - surge.minute_deaths;
     counts.died += surge.deaths - surge.minute_deaths;
+    open_dying(s, surge, counts)->history.peak = surge.deaths;
+}
+
+/* Removes the deaths of its surge, and their letters, from an incident. */
+static struct harm split_surge(const struct incident_state *s, struct objective_incident *old) {
+    const struct harm surge = recent_harm(s, old->harm, &old->history);
     if (surge.first_at > old->harm.first_at)
         old->harm.last_at = surge.first_at - 1;
     old->harm.deaths -= MIN(surge.deaths, old->harm.deaths - 1);
     old->harm.lost = MIN(old->harm.lost, old->harm.deaths);
     deactivate(old);
-    open_dying(s, surge, counts);
+    return surge;
 }
 
-/* An active dying incident whose last five minutes are a surge, or NULL. */
-static struct objective_incident *find_surge(const struct incident_state *s) {
+/* An incident that can outlast several bursts is compared with the worst of them. */
+static bool has_surge(const struct incident_state *s, const struct death_facts *d,
+                      const struct objective_incident *incident) {
+    if (incident->kind != INCIDENT_DYING || !incident->is_active ||
+        !death_history_has_surge(&incident->history, 0))
+        return false;
+    const struct error_facts facts = error_facts_of(d, incident->harm.error, s->minute_end);
+    const bool is_lasting =
+        facts.is_acknowledged || (!error_id_is_mixed(incident->harm.error) &&
+                                  triage_extends_page(s, d->objectives, facts.is_placeholder));
+    return !is_lasting || death_history_has_surge(&incident->history, incident->history.peak);
+}
+
+static struct objective_incident *find_surge(const struct incident_state *s,
+                                             const struct death_facts *d) {
     for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (x->kind == INCIDENT_DYING && x->is_active &&
-            death_history_has_surge(&x->history, incident_is_acknowledged(x, s->minute_end)))
+        if (has_surge(s, d, x))
             return x;
     return NULL;
 }
 
+static void open_surges(struct incident_state *s, const struct death_facts *d,
+                        struct finish_counts counts) {
+    for (struct objective_incident *x; (x = find_surge(s, d)) != NULL;)
+        open_surge(s, split_surge(s, x), counts);
+    for (struct known_deaths known; known_deaths_take_surge(s, d, &known);) {
+        struct harm surge = recent_harm(s, known.harm, &known.history);
+        if (incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX) /* I2 */
+            surge.error = ERROR_MIXED;
+        if (incident_list_find(s, INCIDENT_DYING, surge.error) == NULL &&
+            incident_list_find(s, INCIDENT_DYING, ERROR_MIXED) == NULL)
+            open_surge(s, surge, counts);
+    }
+}
+
+/* Lowers the excess of the deaths that belong to no incident, and reports them if it is too high. */
+static void judge_unreported(struct incident_state *s, const struct death_facts *d,
+                             struct death_limit limit, int64_t allowed, int64_t floor) {
+    s->unreported -= allowed;
+    if (s->unreported > death_limit_tolerance(limit))
+        forget_acknowledged(s, d);
+    if (s->unreported > death_limit_tolerance(limit)) {
+        report_tolerated(s, d, limit);
+    } else if (s->unreported <= floor) {
+        forget_tolerated(s);
+        s->unreported = floor;
+        s->unreported_counts = excess_floor_counts(limit, floor);
+    }
+    for (uint32_t i = 0; i < s->pending_count; i++)
+        s->pending[i].harm.minute_deaths = 0;
+}
+
 /* Judges the outcomes of one minute, or lets several minutes without any pass. */
-static void judge_deaths(struct incident_state *s, struct death_limit limit, int64_t minutes) {
+static void judge_deaths(struct incident_state *s, const struct death_facts *d,
+                         struct death_limit limit, int64_t minutes) {
     const uint64_t died = assign_deaths(s);
     const struct finish_counts counts = {.finished = s->minute_successes + died, .died = died};
     const int64_t allowed = death_limit_allows(limit, counts.finished, minutes);
+    const int64_t floor = excess_floor(limit, count_undecided(s, d));
     s->minute_successes = 0;
     s->must_count_letters = true;
     for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
@@ -217,44 +320,36 @@ static void judge_deaths(struct incident_state *s, struct death_limit limit, int
             x->harm.minute_deaths = 0;
         }
     }
+    known_deaths_end_minute(s, minutes);
     add_counts(&s->unreported_counts, counts);
-    s->unreported -= allowed;
-    if (s->unreported > death_limit_tolerance(limit))
-        report_tolerated(s, limit);
-    else if (s->unreported <= 0)
-        forget_tolerated(s);
-    for (uint32_t i = 0; i < s->pending_count; i++)
-        s->pending[i].harm.minute_deaths = 0;
-    s->excess = limit.allowed > 0 ? excess_after(s->excess, died, allowed) : 0;
+    judge_unreported(s, d, limit, allowed, floor);
+    s->excess = limit.allowed > 0 ? excess_after(s->excess, died, allowed, floor) : 0;
     /* The tolerated deaths of a large batch are no surge. */
-    const bool is_missed = limit.allowed == 0 || s->excess > death_limit_tolerance(limit);
-    for (struct objective_incident *x; is_missed && (x = find_surge(s)) != NULL;)
-        open_surge(s, x, counts);
+    if (limit.allowed == 0 || s->excess > death_limit_tolerance(limit))
+        open_surges(s, d, counts);
 }
 
-static bool has_calmed(const struct incident_state *s, const struct objective_incident *incident,
-                       struct death_limit limit) {
-    const bool is_dying = incident->kind == INCIDENT_DYING;
-    const int64_t quiet_from = end_of_minute(incident->harm.harmed_at);
-    if ((!is_dying && incident->kind != INCIDENT_LATE) ||
-        incident_is_acknowledged(incident, s->minute_end))
-        return false;
-    if (is_dying && limit.allowed > 0 && s->excess == 0)
-        return true;
-    return s->minute_end - quiet_from >= INCIDENT_QUIET_MS &&
-           (s->succeeded_at >= quiet_from || (is_dying && s->lacks_successes));
+static bool has_calmed(const struct incident_state *s, const struct death_facts *d,
+                       const struct objective_incident *incident, struct death_limit limit) {
+    const bool is_quiet = incident_list_is_quiet(s, incident, INCIDENT_QUIET_MS, s->minute_end);
+    if (!incident->is_active || incident->kind != INCIDENT_DYING)
+        return incident->kind == INCIDENT_LATE && is_quiet;
+    return (is_quiet || (limit.allowed > 0 && s->excess <= 0)) &&
+           !error_facts_of(d, incident->harm.error, s->minute_end).is_acknowledged;
 }
 
 /* I3. Where some deaths are tolerated, this also ends a dying incident, but not before the one of its surge. A silence ends with the
  * minute of a success. */
-static void deactivate_calm(struct incident_state *s, struct death_limit limit) {
+static void deactivate_calm(struct incident_state *s, const struct death_facts *d,
+                            struct death_limit limit) {
     for (uint32_t i = s->open_count; i-- > 0;) {
         struct objective_incident *incident = &s->open[i];
-        if (has_calmed(s, incident, limit))
+        if (has_calmed(s, d, incident, limit))
             deactivate(incident);
-        if ((incident->kind == INCIDENT_DYING && limit.allowed > 0 &&
-             incident_list_find(s, INCIDENT_DYING, incident->harm.error) == NULL) ||
-            (incident->kind == INCIDENT_SILENT && s->succeeded_at >= incident->opened_at))
+        if (incident->kind == INCIDENT_DYING && limit.allowed > 0 &&
+            incident_list_find(s, INCIDENT_DYING, incident->harm.error) == NULL)
+            triage_end_incident(s, d, i, s->minute_end);
+        else if (incident->kind == INCIDENT_SILENT && s->succeeded_at >= incident->opened_at)
             incident_list_end(s, i);
     }
 }
@@ -265,6 +360,9 @@ static void follow_clock_back(struct incident_state *s, int64_t now) {
     s->minute_end = end_of_minute(now);
     s->succeeded_at = MIN(s->succeeded_at, now);
     s->silent_from = MIN(s->silent_from, now);
+    s->triage_from = MIN(s->triage_from, now);
+    s->failed_at = MIN(s->failed_at, now);
+    s->known_count = 0;
     for (uint32_t i = 0; i < s->pending_count; i++) {
         s->pending[i].judge_at = MIN(s->pending[i].judge_at, s->minute_end);
         s->pending[i].harm.harmed_at = MIN(s->pending[i].harm.harmed_at, now);
@@ -272,7 +370,6 @@ static void follow_clock_back(struct incident_state *s, int64_t now) {
     for (uint32_t i = 0; i < s->open_count; i++) {
         struct objective_incident *incident = &s->open[i];
         incident->opened_at = MIN(incident->opened_at, now);
-        incident->acknowledged_at = MIN(incident->acknowledged_at, now);
         incident->harm.harmed_at = MIN(incident->harm.harmed_at, now);
         if (incident->kind == INCIDENT_LATE)
             incident->harm.last_at = MIN(incident->harm.last_at, now);
@@ -289,31 +386,26 @@ static bool is_idle(const struct incident_state *s) {
     for (uint32_t i = 0; i < s->open_count; i++)
         if (death_history_recent(&s->open[i].history) > 0)
             return false;
+    for (uint32_t i = 0; i < s->known_count; i++)
+        if (death_history_recent(&s->known[i].history) > 0)
+            return false;
     return s->minute_successes == 0;
 }
 
-void deaths_advance(struct incident_state *s, const struct objectives *o, int64_t now) {
+void incidents_advance(struct incident_state *s, const struct death_facts *d, int64_t now) {
     if (now < s->minute_end - MINUTE_MS)
         follow_clock_back(s, now);
     while (now >= s->minute_end) {
-        const struct death_limit limit = death_limit_of(o, s->lacks_successes);
+        const struct death_limit limit = death_limit_of(d->objectives, s->lacks_successes);
         const int64_t minutes = is_idle(s) ? (now - s->minute_end) / MINUTE_MS + 1 : 1;
         s->minute_end += (minutes - 1) * MINUTE_MS;
-        judge_deaths(s, limit, minutes);
-        deactivate_calm(s, limit);
+        judge_deaths(s, d, limit, minutes);
+        deactivate_calm(s, d, limit);
         s->minute_end += MINUTE_MS;
     }
 }
 
 /* -- events ------------------------------------------------------------------------------------ */
-
-void incidents_note_successes(struct incident_state *s, const struct objectives *o, int64_t now,
-                              uint64_t count) {
-    if ((uint64_t)(s->minute_end - 1 - now) >= MINUTE_MS)
-        deaths_advance(s, o, now);
-    s->minute_successes += count;
-    s->succeeded_at = now;
-}
 
 /* Only with a limit of 0 does an incident keep the letters of its time that have another error. */
 static bool may_keep_letter(const struct objective_incident *incident, struct death_limit limit,
@@ -343,13 +435,33 @@ bool incidents_note_repeat(struct incident_state *s, const struct objectives *o,
     return is_kept;
 }
 
-void incidents_note_death(struct incident_state *s, const struct objectives *o, int64_t now,
+/* Adds the death to the page that takes it, if that is open only for its cause. True if the death may open no incident but a surge.
+ * With a limit of 0, each death that is not acknowledged needs an incident, which keeps its letter. */
+static bool note_if_known(struct incident_state *s, const struct objectives *o,
+                          const struct death_note *death, int64_t now) {
+    struct objective_incident *taker =
+        triage_find_page(s, o, death->error, death->is_placeholder, now);
+    if (taker == NULL || taker->kind != INCIDENT_UNATTENDED)
+        return death->is_acknowledged;
+    taker->harm.harmed_at = MAX(taker->harm.harmed_at, now);
+    return death->is_acknowledged || death_limit_of(o, s->lacks_successes).allowed > 0;
+}
+
+void incidents_note_death(struct incident_state *s, const struct death_facts *d, int64_t now,
                           const struct death_note *death) {
+    const struct objectives *o = d->objectives;
     for (uint32_t i = 0; i < s->open_count; i++)
         s->open[i].has_removal = false; /* I4 */
-    if (!death_limit_of(o, s->lacks_successes).is_set)
+    if (!objectives_watch_deaths(o))
         return;
-    deaths_advance(s, o, now);
+    incidents_advance(s, d, now);
+    if (o->triage_ms != 0) {
+        s->triage_from = s->triage_from != 0 ? s->triage_from : now;
+        s->failed_at = now;
+    }
+    const bool is_known = note_if_known(s, o, death, now);
+    if (!objectives_limit_deaths(o))
+        return;
     const struct harm harm = {.error = death->error,
                               .first_at = death->died_at,
                               .last_at = end_of_minute(death->died_at) - 1,
@@ -360,34 +472,39 @@ void incidents_note_death(struct incident_state *s, const struct objectives *o, 
     if (death->awaits_error && incident_list_find(s, INCIDENT_DYING, death->error) == NULL)
         wait_ms = incidents_count_active(s, INCIDENT_DYING) > 0 ? ERROR_WAIT_IN_INCIDENT_MS
                                                                 : ERROR_WAIT_MS;
-    add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms)});
+    add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms), is_known});
 }
 
 /* Moves one death of the entry to another error. */
-static void move_pending(struct incident_state *s, uint32_t index, struct error_id to) {
+static void move_pending(struct incident_state *s, uint32_t index, struct error_id to,
+                         bool is_known) {
     struct pending_deaths moved = s->pending[index];
     moved.harm.error = to;
     moved.harm.deaths = 1;
     moved.harm.lost = 0;
     moved.judge_at = MIN(moved.judge_at, s->minute_end);
+    moved.is_known = is_known;
     if (--s->pending[index].harm.deaths == 0)
         (void)take_pending(s, index);
-    if (moved.judge_at == 0 && join_active(s, &moved.harm))
-        s->unreported = MAX(s->unreported - EXCESS_PER_LETTER, 0);
+    if (moved.judge_at == 0 && (join_active(s, &moved.harm) || is_known))
+        s->unreported = MAX(s->unreported - EXCESS_PER_LETTER, MIN(s->unreported, 0));
     else
         add_pending(s, moved);
 }
 
 /* An incident that has reported the death already takes the new error, and so that opens none. */
-void incidents_note_late_error(struct incident_state *s, int64_t died_at, struct error_id from,
-                               struct error_id to) {
+void incidents_note_late_error(struct incident_state *s, const struct objectives *o,
+                               struct error_id from, const struct death_note *death) {
+    const struct error_id to = death->error;
+    const int64_t died_at = death->died_at;
+    const bool is_known = note_if_known(s, o, death, died_at);
     s->must_count_letters = true;
     for (uint32_t i = 0; i < s->open_count; i++)
         if (s->open[i].kind != INCIDENT_DYING && error_id_equal(s->open[i].first_error, from))
             s->open[i].first_error = to;
     for (uint32_t i = 0; i < s->pending_count; i++) {
         if (harm_covers(&s->pending[i].harm, from, died_at)) {
-            move_pending(s, i, to);
+            move_pending(s, i, to, is_known);
             return;
         }
     }
@@ -504,47 +621,11 @@ static void ask_for_letters(struct incident_state *s, const struct incident_fact
         x->letters = MIN(x->letters, MAX(x->harm.deaths - x->harm.lost, 1));
 }
 
-static bool is_newest_of_error(const struct incident_state *s,
-                               const struct objective_incident *incident) {
-    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (x->kind == INCIDENT_DYING && error_id_equal(x->harm.error, incident->harm.error) &&
-            (x > incident || x->is_active))
-            return false;
-    return true;
-}
-
-/* I3. A person may get to a page only after its incident has become inactive. */
-static void reactivate_if_acknowledged(struct incident_state *s, const struct incident_facts *f,
-                                       struct objective_incident *incident) {
-    if (error_id_is_mixed(incident->harm.error) || !is_newest_of_error(s, incident) ||
-        incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
-        return;
-    const int64_t at = f->acknowledged_at(f->ctx, incident->harm.error);
-    if (at - incident->harm.harmed_at < INCIDENT_QUIET_MS ||
-        f->now - at >= INCIDENT_ACKNOWLEDGED_MS)
-        return;
-    incident->is_active = true;
-    incident->acknowledged_at = at;
-    incident->history.count = SURGE_HISTORY_MINUTES; /* a surge counts at once */
-}
-
-/* An acknowledgement from before an incident has opened is about an earlier one. */
-static void ask_for_acknowledgements(struct incident_state *s, const struct incident_facts *f) {
-    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
-        if (x->kind == INCIDENT_DYING && x->is_active) {
-            const int64_t at = f->acknowledged_at(f->ctx, x->harm.error);
-            x->acknowledged_at = at >= x->opened_at ? at : 0;
-        } else if (x->kind == INCIDENT_DYING) {
-            reactivate_if_acknowledged(s, f, x);
-        }
-    }
-}
-
 void deaths_review(struct incident_state *s, const struct incident_facts *f) {
-    if (!death_limit_of(&f->objectives, s->lacks_successes).is_set) {
-        incident_list_end_all(s, INCIDENT_DYING);
+    const bool has_limit = objectives_limit_deaths(&f->objectives);
+    if (!has_limit) {
         forget_tolerated(s);
-        s->pending_count = s->resent_count = 0;
+        s->pending_count = s->known_count = s->resent_count = 0;
         s->excess = 0;
     }
     if (s->must_count_letters)
@@ -556,10 +637,7 @@ void deaths_review(struct incident_state *s, const struct incident_facts *f) {
             continue;
         const bool has_loss = harm->lost > 0 && f->now - harm->harmed_at < INCIDENT_LOSS_MS;
         const bool continues = incident->is_active && has_pending_deaths(s, harm->error);
-        if (incident->letters == 0 && !has_loss && !continues) /* I4 */
-            incident_list_end(s, i);
+        if (!has_limit || (incident->letters == 0 && !has_loss && !continues)) /* I4 */
+            triage_end_incident(s, &f->deaths, i, f->now);
     }
-    if (s->must_count_letters)
-        ask_for_acknowledgements(s, f);
-    s->must_count_letters = false;
 }

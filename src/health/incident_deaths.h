@@ -5,7 +5,5 @@
 
 enum { DYING_ACTIVE_MAX = 12 + 1 }; /* I2 */
 
-/* I7. Judges the minutes that have ended. */
-void deaths_advance(struct incident_state *s, const struct objectives *o, int64_t now);
 /* Ends the incidents that have no letters left. */
 void deaths_review(struct incident_state *s, const struct incident_facts *f);

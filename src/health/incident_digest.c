@@ -20,7 +20,7 @@ static uint64_t digest_incident(uint64_t hash, const struct objective_incident *
                               incident->is_only_running,
                               harm->error.title_hash,
                               incident->first_error.title_hash,
-                              (uint64_t)incident->acknowledged_at,
+                              incident->kind,
                               (uint64_t)harm->harmed_at / MINUTE_MS,
                               succeeded_at >= harm->harmed_at,
                               succeeded_at / MINUTE_MS > harm->harmed_at / MINUTE_MS,
@@ -41,16 +41,31 @@ static uint64_t digest_deaths(uint64_t hash, const struct incident_state *s,
     }
     const int64_t allowed = death_limit_allows(limit, s->minute_successes + died, 1);
     const uint64_t projected =
-        limit.allowed > 0 ? excess_in_letters(excess_after(0, died, allowed)) : died;
+        limit.allowed > 0 ? excess_in_letters(excess_after(0, died, allowed, 0)) : died;
     /* An hourly excess only falls with time, which a restart repeats. */
     const uint64_t parts[] = {projected, errors, limit.is_hourly ? 0 : (uint64_t)s->excess,
                               limit.is_hourly ? 0 : (uint64_t)s->unreported};
-    return projected > 0 || s->excess > 0 ? mix(hash, parts, sizeof parts / sizeof *parts) : hash;
+    if (projected > 0 || s->excess > 0)
+        return mix(hash, parts, sizeof parts / sizeof *parts);
+    const uint64_t credit = excess_credit_to_store(s->unreported);
+    return credit > 0 ? mix(hash, &credit, 1) : hash;
+}
+
+/* A success after a failure delays its page, so a restart must not lose the first one. That is checked once a minute. */
+static uint64_t digest_triage(uint64_t hash, const struct incident_state *s) {
+    for (const struct known_deaths *k = s->known; k < s->known + s->known_count; k++)
+        hash = mix(hash, (uint64_t[]){k->harm.error.title_hash, (uint64_t)k->harm.last_at}, 2);
+    const bool has_later_success =
+        s->succeeded_at >= s->failed_at && s->minute_end - MINUTE_MS > s->failed_at;
+    const uint64_t parts[] = {(uint64_t)s->triage_from, (uint64_t)s->failed_at / MINUTE_MS,
+                              has_later_success};
+    return s->triage_from != 0 || s->failed_at != 0 ? mix(hash, parts, sizeof parts / sizeof *parts)
+                                                    : hash;
 }
 
 uint64_t incidents_digest(const struct incident_state *s, const struct objectives *o) {
     const struct death_limit limit = death_limit_of(o, s->lacks_successes);
-    uint64_t hash = digest_deaths(0, s, limit);
+    uint64_t hash = digest_triage(digest_deaths(0, s, limit), s);
     for (uint32_t i = 0; i < s->open_count; i++)
         hash = digest_incident(hash, &s->open[i], limit, s->succeeded_at);
     /* A job's own counts tell what has become of its further letters. */

@@ -81,11 +81,12 @@ static void merge(struct incident_state *s, uint32_t first_index, uint32_t secon
     incident_list_end(s, second_index);
 }
 
-/* I6. Two incidents of one page come first, because merging them ends no page. False if the kind is below the limit. */
+/* I6. Two incidents of one page come first, because merging them ends no page. False if the kind is below the limit. Any number of causes
+ * can have unattended letters, so active incidents of that kind merge too. */
 static bool merge_inactive(struct incident_state *s, enum incident_kind kind) {
     uint32_t inactive[INCIDENT_INACTIVE_MAX], count = 0;
     for (uint32_t i = 0; i < s->open_count && count < INCIDENT_INACTIVE_MAX; i++)
-        if (s->open[i].kind == kind && !s->open[i].is_active)
+        if (s->open[i].kind == kind && (!s->open[i].is_active || kind == INCIDENT_UNATTENDED))
             inactive[count++] = i;
     if (count < INCIDENT_INACTIVE_MAX)
         return false;
@@ -112,18 +113,33 @@ uint64_t incident_list_dying_page(const struct incident_state *s, int64_t at) {
     return 0;
 }
 
-static struct error_id error_of(const struct objective_incident *incident) {
-    return incident->kind == INCIDENT_DYING ? incident->harm.error : incident->first_error;
+struct error_id incident_error(const struct objective_incident *incident) {
+    const bool is_about_letters =
+        incident->kind == INCIDENT_DYING || incident->kind == INCIDENT_UNATTENDED;
+    return is_about_letters ? incident->harm.error : incident->first_error;
+}
+
+enum incident_kind incident_first_kind(const struct objective_incident *incident) {
+    return incident->kind == INCIDENT_UNATTENDED ? incident->first_kind : incident->kind;
+}
+
+bool incident_list_is_quiet(const struct incident_state *s,
+                            const struct objective_incident *incident, int64_t quiet_ms,
+                            int64_t now) {
+    const int64_t quiet_from = end_of_minute(incident->harm.harmed_at);
+    return now - quiet_from >= quiet_ms &&
+           (s->succeeded_at >= quiet_from ||
+            (incident->kind != INCIDENT_LATE && s->lacks_successes));
 }
 
 void incident_list_share_page(struct incident_state *s, struct objective_incident *incident) {
-    const struct error_id error = error_of(incident);
-    const bool has_error = error.cause != 0 || error.title_hash > ERROR_UNKNOWN.title_hash;
+    const struct error_id error = incident_error(incident);
+    const bool has_error = error_id_is_known(error);
     if (incident->kind == INCIDENT_DYING)
         incident->page = incident_list_dying_page(s, incident->opened_at);
     for (const struct objective_incident *x = s->open; has_error && x < incident; x++)
         if (incident->page == incident->id && is_recent(x, incident->opened_at) &&
-            error_id_equal(error_of(x), error))
+            error_id_equal(incident_error(x), error))
             incident->page = x->page;
 }
 

@@ -9,7 +9,8 @@
 static const char *const kind_names[INCIDENT_KIND_COUNT] = {[INCIDENT_LATE] = "late",
                                                             [INCIDENT_DYING] = "dying",
                                                             [INCIDENT_SILENT] = "silent",
-                                                            [INCIDENT_SCHEDULE] = "schedule"};
+                                                            [INCIDENT_SCHEDULE] = "schedule",
+                                                            [INCIDENT_UNATTENDED] = "unattended"};
 
 const char *incident_kind_name(enum incident_kind kind) {
     return kind_names[kind];
@@ -22,8 +23,14 @@ int incident_kind_parse(struct span name) {
     return -1;
 }
 
+enum incident_kind incident_shown_kind(const struct objective_incident *incident) {
+    return incident->letters > 0 ? incident->kind : incident_first_kind(incident);
+}
+
 const char *incident_objective_name(const struct incident_view *v) {
-    switch (v->incident->kind) {
+    switch (incident_shown_kind(v->incident)) {
+    case INCIDENT_UNATTENDED:
+        return "triage_seconds";
     case INCIDENT_LATE:
         return "finish_seconds";
     case INCIDENT_DYING:
@@ -37,9 +44,9 @@ const char *incident_objective_name(const struct incident_view *v) {
 }
 
 enum health_state incident_kind_state(enum incident_kind kind) {
-    return kind == INCIDENT_DYING      ? HEALTH_FAILING
-           : kind == INCIDENT_SCHEDULE ? HEALTH_DEGRADED
-                                       : HEALTH_STALLED;
+    return kind == INCIDENT_DYING                                     ? HEALTH_FAILING
+           : kind == INCIDENT_SCHEDULE || kind == INCIDENT_UNATTENDED ? HEALTH_DEGRADED
+                                                                      : HEALTH_STALLED;
 }
 
 /* -- the figures ------------------------------------------------------------------------------- */
@@ -63,6 +70,7 @@ static const char *late_reason_text(enum late_reason reason) {
         [LATE_BLOCKED] = "its key is parked or blocked by an earlier message",
         [LATE_RUNNING] = "its worker has not finished it",
         [LATE_RETRYING] = "it is still being retried",
+        [LATE_POSTPONED] = "it keeps being postponed while no message succeeds",
         [LATE_FAILING] = "most attempts are failing",
         [LATE_DOWNTIME] = "it became late while the server was not running",
         [LATE_NO_SUCCESS] = "the workers finish nothing"};
@@ -99,6 +107,11 @@ void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_co
         buf_printf(out, "%g per hour)", limit.allowed);
     else
         buf_printf(out, "%g%%)", 100 * limit.allowed);
+}
+
+void describe_unattended(uint64_t letters, struct buf *out) {
+    buf_printf(out, "%" PRIu64 " dead %s unattended", letters,
+               letters == 1 ? "letter is" : "letters are");
 }
 
 void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out) {
@@ -145,6 +158,23 @@ static void describe_dying(const struct incident_view *v, struct buf *out) {
         buf_printf(out, ", %" PRIu64 " of them with this error", harm->deaths);
 }
 
+static void describe_kept_page(const struct incident_view *v, struct buf *out) {
+    if (v->incident->letters == 0) {
+        buf_add_str(out, "its cause is acknowledged");
+        return;
+    }
+    describe_unattended(v->incident->letters, out);
+    if (v->incident->first_kind != INCIDENT_UNATTENDED)
+        return;
+    if (v->lacks_later_success) {
+        buf_add_str(out, ", and no message has succeeded since the last death");
+        return;
+    }
+    buf_add_str(out, " (objective: ");
+    text_add_duration(v->declared.triage_ms, out);
+    buf_add_byte(out, ')');
+}
+
 void incident_describe(const struct incident_view *v, struct buf *out) {
     switch (v->incident->kind) {
     case INCIDENT_LATE:
@@ -152,6 +182,9 @@ void incident_describe(const struct incident_view *v, struct buf *out) {
         return;
     case INCIDENT_DYING:
         describe_dying(v, out);
+        return;
+    case INCIDENT_UNATTENDED:
+        describe_kept_page(v, out);
         return;
     case INCIDENT_SILENT:
         if (v->age_ms > 0)
@@ -191,6 +224,7 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         [LATE_BACKLOG] = "add workers, because there are too few for this load",
         [LATE_BLOCKED] = "unpark the key, or resolve its first message",
         [LATE_RUNNING] = "check that worker, and restart it if it hangs",
+        [LATE_POSTPONED] = "check why the handler postpones its jobs",
         [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up",
         [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
     const bool has_reason = v->age_ms > 0 || v->drops.since != 0;
@@ -211,16 +245,52 @@ static void add_deletion_step(const struct incident_view *v, struct buf *out) {
     add_command("queues", v->queue, " --delete --discard", out);
 }
 
-static void add_dying_step(const struct incident_view *v, const char *key, struct buf *out) {
-    add_fix(v, key, out);
-    if (v->incident->letters > 0)
-        buf_add_str(out, ", and redrive the letters");
-    if (v->cause == 0 || v->is_acknowledged || !v->incident->is_active ||
-        error_id_is_mixed(v->incident->harm.error))
-        return;
+static void add_redrive(const struct incident_view *v, const char *key, struct buf *out) {
+    buf_printf(out, ", and redrive the letters with `nixie redrive %.*s group:%s`", (int)v->queue.n,
+               (const char *)v->queue.p, key);
+}
+
+static void add_acknowledgement(const struct incident_view *v, const char *key, struct buf *out) {
     buf_add_str(out, "; acknowledge it with ");
     add_command("group", span_str(key), " --ack", out);
-    buf_add_str(out, " to be paged only for a surge in the next day");
+    buf_add_str(out, v->error.is_placeholder ? " to be paged only for a surge until this burst ends"
+                                             : " to be paged only for a surge in the next day");
+}
+
+static void add_mute(const char *key, struct buf *out) {
+    buf_add_str(out, "; if such failures are expected, mute it with ");
+    add_command("group", span_str(key), " --mute", out);
+}
+
+static void add_dying_step(const struct incident_view *v, const char *key, struct buf *out) {
+    const bool has_commands = v->declared.triage_ms != 0 && v->cause != 0;
+    add_fix(v, key, out);
+    if (v->incident->letters > 0 && has_commands)
+        add_redrive(v, key, out);
+    else if (v->incident->letters > 0)
+        buf_add_str(out, ", and redrive the letters");
+    if (v->cause != 0 && !v->error.is_acknowledged && v->incident->is_active &&
+        !error_id_is_mixed(v->incident->harm.error))
+        add_acknowledgement(v, key, out);
+}
+
+static void add_unattended_step(const struct incident_view *v, const char *key, struct buf *out) {
+    if (v->cause != 0 && v->error.is_placeholder) {
+        buf_add_str(out, "find out why they died with ");
+        add_command("group", span_str(key), "", out);
+    } else {
+        add_fix(v, key, out);
+    }
+    if (v->cause == 0)
+        return;
+    if (v->incident->letters == 0) {
+        buf_add_str(out, "; then redrive its letters, or resolve it with ");
+        add_command("group", span_str(key), " --resolve", out);
+        return;
+    }
+    add_redrive(v, key, out);
+    add_acknowledgement(v, key, out);
+    add_mute(key, out);
 }
 
 static void add_schedule_step(const struct incident_view *v, const char *key, struct buf *out) {
@@ -258,6 +328,9 @@ void incident_describe_next_step(const struct incident_view *v, struct buf *out)
     case INCIDENT_SCHEDULE:
         add_schedule_step(v, key, out);
         return;
+    case INCIDENT_UNATTENDED:
+        add_unattended_step(v, key, out);
+        return;
     }
 }
 
@@ -276,8 +349,8 @@ static void describe_late_end(const struct incident_view *v, struct buf *out) {
 
 static void describe_dying_end(const struct incident_view *v, struct buf *out) {
     const bool has_loss = v->incident->harm.lost > 0, has_letters = v->incident->letters > 0;
-    if (v->limit.allowed > 0 && v->is_acknowledged)
-        buf_add_str(out, "its cause is resolved or has been acknowledged for a day, and then ");
+    if (v->limit.allowed > 0 && v->error.is_acknowledged)
+        buf_add_str(out, "its cause is resolved or its acknowledgement ends, and then ");
     if (v->limit.allowed > 0)
         buf_add_str(out, v->lacks_successes
                              ? "30 minutes pass without such a death, or "
@@ -294,13 +367,20 @@ static void describe_dying_end(const struct incident_view *v, struct buf *out) {
             has_letters ? ", and " : "");
 }
 
-void incident_describe_end(const struct incident_view *v, struct buf *out) {
+static void describe_own_end(const struct incident_view *v, struct buf *out) {
     switch (v->incident->kind) {
     case INCIDENT_LATE:
         describe_late_end(v, out);
         return;
     case INCIDENT_DYING:
         describe_dying_end(v, out);
+        return;
+    case INCIDENT_UNATTENDED:
+        buf_add_str(
+            out,
+            v->incident->letters > 0
+                ? "its dead letters are discarded or successfully redriven, or its cause is resolved or muted"
+                : "its cause is resolved, its last letter is discarded or redriven, or the acknowledgement ends");
         return;
     case INCIDENT_SILENT:
         buf_add_str(out, "a message succeeds");
@@ -312,4 +392,15 @@ void incident_describe_end(const struct incident_view *v, struct buf *out) {
                              : "a run succeeds, or the schedule is paused");
         return;
     }
+}
+
+/* I9 */
+void incident_describe_end(const struct incident_view *v, struct buf *out) {
+    const enum incident_kind kind = v->incident->kind;
+    describe_own_end(v, out);
+    if (kind != INCIDENT_DYING && kind != INCIDENT_UNATTENDED && v->error.is_acknowledged)
+        buf_add_str(out, "; the page then stays open while its cause is acknowledged");
+    else if (kind != INCIDENT_UNATTENDED && v->error.has_unattended_letters &&
+             (kind != INCIDENT_DYING || v->limit.allowed > 0))
+        buf_add_str(out, "; the page then stays open while its cause has unattended letters");
 }

@@ -10,7 +10,9 @@ struct incident_view {
     struct span queue;
     struct objectives declared;
     struct death_limit limit;
-    bool lacks_successes, is_acknowledged;
+    bool lacks_successes;
+    bool lacks_later_success; /* unattended: none has followed the queue's last death */
+    struct error_facts error;
     uint64_t cause;          /* the key of the leading one, or 0 */
     struct span title;       /* of that cause, with its masks */
     int64_t age_ms;          /* of a late message, or 0 if none remains; or of the silence */
@@ -25,6 +27,8 @@ struct incident_view {
 
 const char *incident_kind_name(enum incident_kind kind);
 int incident_kind_parse(struct span name); /* -1 if it is none */
+/* Once only an acknowledgement keeps an incident open, it is shown with its first kind. */
+enum incident_kind incident_shown_kind(const struct objective_incident *incident);
 /* The member of `objectives` that is missed. NULL for a schedule that is broken whatever the objectives. */
 const char *incident_objective_name(const struct incident_view *v);
 /* The state that such an incident gives its queue. */
@@ -44,4 +48,5 @@ void describe_late_drops(const struct drop_facts *drops, int64_t finish_ms, enum
 /* With a share above 0, the figure is that of `counts`; otherwise it is `deaths`. */
 void describe_deaths(struct death_limit limit, uint64_t deaths, struct finish_counts counts,
                      struct buf *out);
+void describe_unattended(uint64_t letters, struct buf *out);
 void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out);

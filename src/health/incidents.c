@@ -5,6 +5,7 @@
 #include "diagnosis/fingerprint/title.h"
 #include "health/incident_deaths.h"
 #include "health/incident_list.h"
+#include "health/incident_triage.h"
 #include "model/content/mask.h"
 
 #include <assert.h>
@@ -28,6 +29,7 @@ bool error_id_equal(struct error_id a, struct error_id b) {
 void incidents_release(struct incident_state *s) {
     free(s->open);
     free(s->pending);
+    free(s->known);
     free(s->resent);
     free(s->awaited);
     *s = (struct incident_state){0};
@@ -45,20 +47,51 @@ void incidents_note_return(struct incident_state *s) {
         x->has_removal |= x->kind == INCIDENT_LATE;
 }
 
+static bool is_overdue_schedule(const struct objective_incident *incident) {
+    return incident->kind == INCIDENT_SCHEDULE && incident->harm.last_at != 0;
+}
+
+/* A schedule misses its run because its queue is late. Either may be noticed first. */
+static bool is_same_delay(const struct objective_incident *earlier,
+                          const struct objective_incident *later) {
+    if (earlier->kind == INCIDENT_LATE)
+        return earlier->is_active && is_overdue_schedule(later);
+    return later->kind == INCIDENT_LATE && is_overdue_schedule(earlier) &&
+           later->opened_at - earlier->opened_at <= INCIDENT_SHARED_PAGE_MS;
+}
+
+/* For a late or schedule incident that has just opened. An earlier error does not explain why the workers are gone. */
 static void share_page(struct incident_state *s, const struct incident_facts *f,
                        struct objective_incident *incident) {
     incident->first_error = f->error_of(f->ctx, incident);
     incident_list_share_page(s, incident);
+    if (incident->page == incident->id && !f->lacks_workers)
+        incident->is_taken = triage_join_page(s, &f->deaths, f->now);
+    for (const struct objective_incident *x = s->open;
+         x < incident && incident->page == incident->id; x++)
+        if (is_same_delay(x, incident))
+            incident->page = x->page;
 }
 
 /* -- late messages ----------------------------------------------------------------------------- */
 
-/* I1. A hung job does not explain messages that are not running, unless they follow it closely. */
+/* A hung job does not explain messages that are not running, unless they follow it closely. Nor does the page of a known error explain
+ * absent workers or another error. */
+static bool explains_harm(const struct objective_incident *incident, const struct incident_facts *f,
+                          bool is_running) {
+    if (incident->is_taken &&
+        (f->lacks_workers || (error_id_is_known(f->newest_late_error) &&
+                              !error_id_equal(f->newest_late_error, incident->first_error))))
+        return false;
+    return !incident->is_only_running || is_running ||
+           f->now - incident->harm.harmed_at <= INCIDENT_SHARED_PAGE_MS;
+}
+
+/* I1 */
 static void add_late_harm(struct incident_state *s, const struct incident_facts *f,
                           const struct harm *harm, bool is_running) {
     struct objective_incident *incident = incident_list_find(s, INCIDENT_LATE, harm->error);
-    if (incident != NULL && incident->is_only_running && !is_running &&
-        f->now - incident->harm.harmed_at > INCIDENT_SHARED_PAGE_MS)
+    if (incident != NULL && !explains_harm(incident, f, is_running))
         incident->is_active = false;
     if (incident == NULL || !incident->is_active) {
         incident = incident_list_open(s, INCIDENT_LATE, f->now, *harm);
@@ -100,7 +133,7 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
         if (incident->kind != INCIDENT_LATE)
             continue;
         if (late_has_ended(s, f, incident, reported_until == 0))
-            incident_list_end(s, i);
+            triage_end_incident(s, &f->deaths, i, f->now);
         else
             reported_until = MAX(reported_until, incident->harm.last_at);
     }
@@ -152,11 +185,12 @@ static int64_t first_dead_due_at(const struct incident_state *s, const struct sc
 static void review_schedules(struct incident_state *s, const struct incident_facts *f) {
     for (uint32_t i = s->open_count; i-- > 0;)
         if (s->open[i].kind == INCIDENT_SCHEDULE && !is_still_broken(&s->open[i], f))
-            incident_list_end(s, i);
+            triage_end_incident(s, &f->deaths, i, f->now);
     struct awaited_run *awaited = NULL;
     uint32_t awaited_count = 0;
     for (const struct schedule_facts *x = f->schedules; x < f->schedules + f->schedule_count; x++) {
-        if ((!x->is_dead && x->overdue == 0) || find_schedule(s, x->schedule) != NULL)
+        if ((!x->is_dead && x->overdue == 0) || x->is_acknowledged ||
+            find_schedule(s, x->schedule) != NULL)
             continue;
         const int64_t due_at = first_dead_due_at(s, x, f->now);
         if (x->next_due_at != 0 && MAX(x->next_due_at, f->now) < due_at + f->objectives.finish_ms) {
@@ -179,12 +213,14 @@ static void review_schedules(struct incident_state *s, const struct incident_fac
 /* -- silence ----------------------------------------------------------------------------------- */
 
 /* An active incident explains a silence already. One that stays active despite successes does so only if none has followed its harm. */
-static bool is_silence_explained(const struct incident_state *s, int64_t now) {
+static bool is_silence_explained(const struct incident_state *s, const struct incident_facts *f) {
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
-        const bool has_later_success =
-            x->kind == INCIDENT_SCHEDULE
-                ? x->opened_at <= s->succeeded_at
-                : incident_is_acknowledged(x, now) && x->harm.harmed_at <= s->succeeded_at;
+        const bool is_lasting = x->kind == INCIDENT_UNATTENDED ||
+                                (x->kind == INCIDENT_DYING &&
+                                 error_facts_of(&f->deaths, x->harm.error, f->now).is_acknowledged);
+        const bool has_later_success = x->kind == INCIDENT_SCHEDULE
+                                           ? x->opened_at <= s->succeeded_at
+                                           : is_lasting && x->harm.harmed_at <= s->succeeded_at;
         if (x->is_active && !has_later_success)
             return true;
     }
@@ -198,7 +234,7 @@ static void review_silence(struct incident_state *s, const struct incident_facts
                                            : MAX(s->silent_from, s->succeeded_at);
     const struct objective_incident *silent = incident_list_find(s, INCIDENT_SILENT, ERROR_MIXED);
     const bool is_missed = success_ms != 0 && f->now - s->silent_from >= success_ms;
-    if (is_missed && !is_silence_explained(s, f->now))
+    if (is_missed && !is_silence_explained(s, f))
         (void)incident_list_open(s, INCIDENT_SILENT, f->now, (struct harm){.harmed_at = f->now});
     else if (!is_missed && silent != NULL && s->succeeded_at < silent->opened_at)
         incident_list_end_all(s, INCIDENT_SILENT); /* the objective has changed */
@@ -218,11 +254,13 @@ static void check_invariants(const struct incident_state *s) {
 }
 
 void incidents_judge(struct incident_state *s, const struct incident_facts *f) {
-    deaths_advance(s, &f->objectives, f->now);
+    incidents_advance(s, &f->deaths, f->now);
     review_late(s, f);
     deaths_review(s, f);
     review_schedules(s, f);
+    triage_review(s, f);
     review_silence(s, f);
+    s->must_count_letters = false;
     check_invariants(s);
 }
 
@@ -251,13 +289,8 @@ bool incident_has_only_drops(const struct objective_incident *incident) {
     return incident->kind == INCIDENT_LATE && incident->harm.last_at == 0;
 }
 
-bool incident_is_acknowledged(const struct objective_incident *incident, int64_t now) {
-    return incident->acknowledged_at != 0 &&
-           now - incident->acknowledged_at <= INCIDENT_ACKNOWLEDGED_MS;
-}
-
 struct death_excess incidents_as_excess(const struct incident_state *s, struct death_limit limit) {
-    struct death_excess x = {.amount = s->excess, .minute_end = s->minute_end};
+    struct death_excess x = {.amount = MAX(s->excess, 0), .minute_end = s->minute_end};
     for (uint32_t i = 0; i < s->open_count; i++) {
         const struct objective_incident *incident = &s->open[i];
         const struct harm *harm = &incident->harm;

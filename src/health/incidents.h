@@ -4,16 +4,19 @@
  * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.
  *
  * I1 A message that becomes late belongs to an active incident. So do drops that have continued for as long, and a death, unless the
- *    objective tolerates it.
+ *    objective tolerates it. The exceptions are the causes that a person has acknowledged or muted, or that an open page takes.
  * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Acknowledged
  *    errors do not count, and where no death is tolerated, those of one page count as one, up to twelve in all.
- * I3 An incident that has become inactive takes no more harm, so it hides nothing, unless a person then acknowledges its cause.
+ * I3 An incident that has become inactive takes no more harm, so it hides nothing. Only with `triage_ms` can its page still take a new
+ *    incident of the same error (incident_triage.h).
  * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident. It can have incidents of several kinds.
  * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
  *    INCIDENT_SCHEDULE_PAGES_MAX pages about schedules.
  * I7 Deaths are judged at the end of their minute, however often the functions are called.
- * I8 No event lowers a count of unresolved letters or late messages. The review asks for those of each incident. */
+ * I8 No event lowers a count of unresolved letters or late messages. The review asks for those of each incident.
+ * I9 No page ends while its error is acknowledged or, with `triage_ms`, has unattended letters. Its last incident of that error becomes
+ *    one of the kind INCIDENT_UNATTENDED instead. */
 #pragma once
 
 #include "base/bytes.h"
@@ -25,16 +28,21 @@ enum {
     INCIDENT_QUIET_MS = 30 * 60 * 1000,
     INCIDENT_SHARED_PAGE_MS = 5 * 60 * 1000,
     INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
-    INCIDENT_ACKNOWLEDGED_MS = 24 * 3600 * 1000,
-    INCIDENT_INACTIVE_MAX = 16, /* of one kind */
+    INCIDENT_INACTIVE_MAX = 16,          /* of one kind */
     INCIDENT_SCHEDULE_PAGES_MAX = 16,
     INCIDENT_ACTIVE_MAX = 15,      /* besides those about schedules */
     INCIDENT_RESENT_IDS_MAX = 256, /* the widest range of ids that the review may look up */
 };
 
 /* Stored by number: append only. */
-enum incident_kind { INCIDENT_LATE, INCIDENT_DYING, INCIDENT_SILENT, INCIDENT_SCHEDULE };
-#define INCIDENT_KIND_COUNT 4
+enum incident_kind {
+    INCIDENT_LATE,
+    INCIDENT_DYING,
+    INCIDENT_SILENT,
+    INCIDENT_SCHEDULE,
+    INCIDENT_UNATTENDED
+};
+#define INCIDENT_KIND_COUNT 5
 
 /* Two are the same error if either member agrees: an outage has many causes with one title, and a cause's title can change. Zeros stand
  * for several errors. A masked message says nothing about its error, so such a title agrees with no other cause. */
@@ -47,6 +55,11 @@ struct error_id {
 
 struct error_id error_id_of(uint64_t cause, struct span title);
 bool error_id_equal(struct error_id a, struct error_id b);
+
+/* False for ERROR_MIXED and ERROR_UNKNOWN. */
+static inline bool error_id_is_known(struct error_id error) {
+    return error.cause != 0 || error.title_hash > ERROR_UNKNOWN.title_hash;
+}
 
 static inline bool error_id_is_mixed(struct error_id error) {
     return error.title_hash == 0;
@@ -67,18 +80,19 @@ struct objective_incident {
     uint64_t id, page;
     uint64_t last_id; /* of the incidents that were merged into it; otherwise its own */
     enum incident_kind kind;
+    enum incident_kind first_kind; /* unattended: the kind with which it opened (I9) */
     bool is_active;
+    bool is_taken; /* late, schedule: an earlier page of its error has taken it */
     bool
         has_removal; /* late: an operator has removed one of its messages since the last harm or death */
     bool is_only_running; /* late: all its messages were running when they became late */
     int64_t opened_at;
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
-    uint64_t letters;            /* dying: those that are unresolved */
+    uint64_t letters;  /* dying: those that are unresolved; unattended: those that are so */
     uint64_t unproven; /* of those, the ones whose redrive has ended elsewhere without a success */
     uint64_t schedule; /* a hash of the name */
     struct error_id first_error;  /* late, schedule: the error behind it when it opened, or zeros */
-    int64_t acknowledged_at;      /* dying: when a person acknowledged its cause, or 0 */
     struct death_history history; /* dying: while it is active; afterwards only its peak */
 };
 
@@ -102,15 +116,23 @@ struct awaited_run {
 struct pending_deaths {
     struct harm harm;
     int64_t judge_at; /* the end of a minute; 0 once they have been judged and tolerated */
+    bool is_known;    /* as in struct known_deaths */
+};
+
+/* The recent deaths of an error that is acknowledged, or that an open page takes. They open no incident but a surge. */
+struct known_deaths {
+    struct harm harm;
+    struct death_history history;
 };
 
 /* Zeros are the initial state. engine/state/objective_state.c lists the members that are stored. */
 struct incident_state {
     struct objective_incident *open;
     struct pending_deaths *pending;
+    struct known_deaths *known;
     struct resent_letters *resent;
     struct awaited_run *awaited;
-    uint32_t open_count, pending_count, resent_count, awaited_count;
+    uint32_t open_count, pending_count, known_count, resent_count, awaited_count;
     uint64_t last_id;
     int64_t minute_end;
     uint64_t minute_successes;
@@ -118,34 +140,68 @@ struct incident_state {
     int64_t excess, unreported;
     struct finish_counts unreported_counts; /* of the whole queue, since that was 0 */
     int64_t succeeded_at;
-    int64_t silent_from;     /* the last success or the declaration; 0 without `success_ms` */
+    int64_t silent_from; /* the last success or the declaration; 0 without `success_ms` */
+    int64_t
+        triage_from; /* no letter is unattended for longer; 0 without `triage_ms`, and before the first letter */
+    int64_t failed_at; /* of the latest failure that pages sooner if no success follows it, or 0 */
     bool lacks_successes;    /* its letters fail elsewhere, where the successes are too */
-    bool must_count_letters; /* and ask for acknowledgements */
+    bool must_count_letters; /* a letter has left, a cause has changed, or a minute has ended */
 };
 
 void incidents_release(struct incident_state *s);
 
 /* -- events ------------------------------------------------------------------------------------ */
 
-/* `count` is 0 for a resent letter, which has already counted as a death. */
-void incidents_note_successes(struct incident_state *s, const struct objectives *o, int64_t now,
-                              uint64_t count);
+/* The state of a queue's causes with one error. */
+struct error_facts {
+    bool is_acknowledged; /* one of them is */
+    bool is_placeholder;  /* their failures came without an error */
+    /* Only with `triage_ms`: */
+    bool is_muted; /* all of them are */
+    bool has_unattended_letters;
+};
+
+/* What the judgement of deaths needs to know about their queue. */
+struct death_facts {
+    const struct objectives *objectives;
+    uint64_t retrying; /* messages, before the outcome that is being noted */
+    struct error_facts (*error_facts)(void *ctx, struct error_id error, int64_t now);
+    /* The most letters with this error that have died within SURGE_MINUTES, in the days up to `until`. */
+    uint64_t (*peak_deaths)(void *ctx, struct error_id error, int64_t until);
+    void *ctx;
+};
+
+/* Zeros for several errors, or none. */
+struct error_facts error_facts_of(const struct death_facts *d, struct error_id error, int64_t now);
+
+static inline bool incidents_must_advance(const struct incident_state *s, int64_t now) {
+    return (uint64_t)(s->minute_end - 1 - now) >= 60 * 1000;
+}
+/* I7. Judges the minutes that have ended. */
+void incidents_advance(struct incident_state *s, const struct death_facts *d, int64_t now);
+
+/* Follows incidents_advance. `count` may be 0 for a resent letter, which has already counted as a death. */
+static inline void incidents_note_successes(struct incident_state *s, int64_t now, uint64_t count) {
+    s->minute_successes += count;
+    s->succeeded_at = now;
+}
 
 struct death_note {
     struct error_id error;
     int64_t died_at;
     bool leaves_no_letter;
     bool awaits_error; /* it has a placeholder, which a report may still replace */
+    bool is_placeholder, is_acknowledged; /* of its own cause */
 };
-void incidents_note_death(struct incident_state *s, const struct objectives *o, int64_t now,
+void incidents_note_death(struct incident_state *s, const struct death_facts *d, int64_t now,
                           const struct death_note *death);
 /* A letter has died again, or its discard was undone. `error` is the one that it had before, if that is known, and `first_died_at` its
  * earlier time of death, or 0. False if no open incident takes it. */
 bool incidents_note_repeat(struct incident_state *s, const struct objectives *o,
                            struct error_id error, int64_t first_died_at, int64_t died_at);
-/* A report has replaced the error of a letter. */
-void incidents_note_late_error(struct incident_state *s, int64_t died_at, struct error_id from,
-                               struct error_id to);
+/* A report has replaced the error of a letter. `death` has the new one. */
+void incidents_note_late_error(struct incident_state *s, const struct objectives *o,
+                               struct error_id from, const struct death_note *death);
 /* Retention or a consumer has removed a letter. */
 void incidents_note_lost_letter(struct incident_state *s, struct error_id error, int64_t died_at);
 /* A letter was sent to another queue, or has left another broker's observation without proof. `letter` describes only that one. */
@@ -166,6 +222,7 @@ struct schedule_facts {
     int64_t dead_due_at, next_due_at; /* of that run and of the next, or 0 without a dead run */
     int64_t overdue;                  /* a due time without a success within `finish_ms`, or 0 */
     bool has_unfinished_run;
+    bool is_acknowledged; /* the cause of that dead or overdue run, which has letters */
     int64_t succeeded_at; /* 0 if that is unknown */
 };
 
@@ -175,22 +232,33 @@ struct resent_outcomes {
     uint64_t unproven; /* they have died again, or nothing shows their success */
 };
 
+/* A cause that has had an unattended letter for longer than the objectives allow. */
+struct overdue_cause {
+    struct error_id error;
+    int64_t died_at; /* of that letter */
+    bool
+        has_moved_letters; /* a merge, a split or a regrouping has given it letters of another cause */
+};
+
 struct incident_facts {
     int64_t now;
     struct objectives objectives;
+    struct death_facts deaths;
     /* The due times of the oldest unfinished message, and of the newest one that is late; or 0. */
     int64_t oldest_due_at, newest_late_at;
     bool is_newest_late_running;
+    struct error_id newest_late_error; /* if that one is being retried; otherwise zeros */
+    bool lacks_workers;                /* they are absent, or the queue is paused */
     struct drop_facts drops;
     const struct schedule_facts *schedules;
     size_t schedule_count;
+    const struct overdue_cause *overdue_causes; /* not every review lists them */
+    size_t overdue_count;
     /* The latest due time up to `until` among the unfinished messages, or 0. */
     int64_t (*newest_due_at)(void *ctx, int64_t until);
-    /* The unresolved letters of a dying incident that its queue has. It may be too high, unless there are none. */
+    /* The letters of a dying or unattended incident that its queue has. It may be too high, unless there are none. */
     uint64_t (*count_letters)(void *ctx, const struct objective_incident *incident);
     struct resent_outcomes (*count_resent)(void *ctx, const struct resent_letters *letters);
-    /* When a person last acknowledged a cause with this error that is still acknowledged, or 0. */
-    int64_t (*acknowledged_at)(void *ctx, struct error_id error);
     /* The error behind a late or schedule incident, or zeros. */
     struct error_id (*error_of)(void *ctx, const struct objective_incident *incident);
     void *ctx;
@@ -209,7 +277,15 @@ bool incident_covers(const struct objective_incident *incident, struct error_id 
                      int64_t died_at);
 /* True for a late incident whose messages were all dropped before they became late. */
 bool incident_has_only_drops(const struct objective_incident *incident);
-bool incident_is_acknowledged(const struct objective_incident *incident, int64_t now);
+/* The error that it is about, or zeros. */
+struct error_id incident_error(const struct objective_incident *incident);
+/* The kind with which it opened. */
+enum incident_kind incident_first_kind(const struct objective_incident *incident);
+/* The incident that has reported a cause with this error, whose oldest unattended letter has died at that time; or NULL. */
+const struct objective_incident *incidents_find_report(const struct incident_state *s,
+                                                       const struct death_facts *d,
+                                                       struct error_id error, int64_t died_at,
+                                                       int64_t now);
 unsigned incidents_count_active(const struct incident_state *s, enum incident_kind kind);
 /* NULL if there is none. */
 const struct objective_incident *incidents_find_active(const struct incident_state *s,

@@ -3,7 +3,12 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { MINUTE_MS = 60 * 1000, EXCESS_FAILING_LETTERS = 10, EXCESS_LETTERS_MAX = 20 };
+enum {
+    MINUTE_MS = 60 * 1000,
+    EXCESS_FAILING_LETTERS = 10,
+    EXCESS_LETTERS_MAX = 20,
+    CREDIT_STEP_LETTERS = 5
+};
 
 uint64_t beyond_dead_share(const struct objectives *o, uint64_t failing, uint64_t succeeded) {
     if (!objective_replaces_rules(o, OBJECTIVE_DEAD_SHARE))
@@ -65,9 +70,23 @@ int64_t death_limit_tolerance(struct death_limit limit) {
     return limit.allowed > 0 ? EXCESS_FAILING_LETTERS * EXCESS_PER_LETTER : 0;
 }
 
-int64_t excess_after(int64_t amount, uint64_t died, int64_t allowed) {
+int64_t excess_floor(struct death_limit limit, uint64_t retrying) {
+    return death_limit_is_share(limit) ? -(int64_t)MIN(retrying, INT32_MAX) * EXCESS_PER_LETTER : 0;
+}
+
+struct finish_counts excess_floor_counts(struct death_limit limit, int64_t floor) {
+    const double letters = (double)-floor / EXCESS_PER_LETTER;
+    return (struct finish_counts){.finished =
+                                      floor < 0 ? (uint64_t)(letters / limit.allowed + 0.5) : 0};
+}
+
+int64_t excess_after(int64_t amount, uint64_t died, int64_t allowed, int64_t floor) {
     amount += (int64_t)died * EXCESS_PER_LETTER - allowed;
-    return MIN(MAX(amount, 0), EXCESS_LETTERS_MAX * EXCESS_PER_LETTER);
+    return MIN(MAX(amount, floor), EXCESS_LETTERS_MAX * EXCESS_PER_LETTER);
+}
+
+uint64_t excess_credit_to_store(int64_t amount) {
+    return (uint64_t)(MAX(-amount, 0) / (CREDIT_STEP_LETTERS * EXCESS_PER_LETTER));
 }
 
 uint64_t excess_in_letters(int64_t amount) {
@@ -76,22 +95,28 @@ uint64_t excess_in_letters(int64_t amount) {
 
 int64_t excess_projected(const struct death_excess *x, double share) {
     const struct death_limit limit = {.is_set = true, .allowed = share};
-    return excess_after(x->amount, x->minute.died,
-                        death_limit_allows(limit, x->minute.finished, 1));
+    return excess_after(x->amount, x->minute.died, death_limit_allows(limit, x->minute.finished, 1),
+                        0);
 }
 
-static void set_amount(struct death_excess *x, int64_t amount) {
+static void set_amount(struct death_excess *x, struct death_limit limit, int64_t amount,
+                       int64_t floor) {
     x->amount = amount;
-    if (amount > 0)
-        return;
-    x->failing_since = x->began_at = 0;
-    x->total = (struct finish_counts){0};
+    if (amount <= 0)
+        x->failing_since = 0;
+    if (amount <= floor) {
+        x->began_at = 0;
+        x->total = excess_floor_counts(limit, floor);
+    }
 }
 
-static void complete_minute(struct death_excess *x, double share, int64_t now) {
+static void complete_minute(struct death_excess *x, double share, uint64_t retrying, int64_t now) {
+    const struct death_limit limit = {.is_set = true, .allowed = share};
+    const int64_t floor = excess_floor(limit, retrying);
+    const int64_t allowed = death_limit_allows(limit, x->minute.finished, 1);
     x->total.finished += x->minute.finished;
     x->total.died += x->minute.died;
-    set_amount(x, excess_projected(x, share));
+    set_amount(x, limit, excess_after(x->amount, x->minute.died, allowed, floor), floor);
     if (x->failing_since == 0 && x->amount > EXCESS_FAILING_LETTERS * EXCESS_PER_LETTER)
         x->failing_since = x->minute_end;
     x->minute = (struct finish_counts){0};
@@ -102,14 +127,13 @@ static void complete_minute(struct death_excess *x, double share, int64_t now) {
     x->began_at = MIN(x->began_at, now);
 }
 
-void excess_advance(struct death_excess *x, double share, int64_t now) {
+void excess_advance(struct death_excess *x, double share, uint64_t retrying, int64_t now) {
     if (now >= x->minute_end || now < x->minute_end - MINUTE_MS)
-        complete_minute(x, share, now);
+        complete_minute(x, share, retrying, now);
 }
 
-void excess_note_finish(struct death_excess *x, double share, int64_t now, bool is_death) {
-    excess_advance(x, share, now);
-    x->minute.finished++;
+void excess_note_finish(struct death_excess *x, int64_t now, uint64_t count, bool is_death) {
+    x->minute.finished += count;
     if (is_death) {
         x->minute.died++;
         x->died_at = now;
@@ -122,8 +146,8 @@ void excess_note_finish(struct death_excess *x, double share, int64_t now, bool 
 void excess_note_resolved(struct death_excess *x) {
     if (x->minute.died > 0)
         x->minute.died--;
-    else
-        set_amount(x, MAX(x->amount - EXCESS_PER_LETTER, 0));
+    else if (x->amount > 0)
+        set_amount(x, (struct death_limit){0}, MAX(x->amount - EXCESS_PER_LETTER, 0), 0);
 }
 
 /* -- the share of the last hour ---------------------------------------------------------------- */

@@ -52,14 +52,20 @@ static inline bool death_limit_is_share(struct death_limit limit) {
     return !limit.is_hourly && limit.allowed > 0;
 }
 
-/* The excess after a minute with these deaths. It stays between 0 and 20 letters. */
-int64_t excess_after(int64_t amount, uint64_t died, int64_t allowed);
+/* The lowest excess, 0 or less. Successes earn credit only for the messages that await a retry, and so may still die. */
+int64_t excess_floor(struct death_limit limit, uint64_t retrying);
+/* The successes that have earned the credit of that floor. */
+struct finish_counts excess_floor_counts(struct death_limit limit, int64_t floor);
+/* The excess after a minute with these deaths. It stays between `floor` and 20 letters. */
+int64_t excess_after(int64_t amount, uint64_t died, int64_t allowed, int64_t floor);
+/* The credit in steps of a few letters. A restart may lose less than one. */
+uint64_t excess_credit_to_store(int64_t amount);
 /* Rounds up. */
 uint64_t excess_in_letters(int64_t amount);
 
 /* The verdict on a share above 0. With any other limit, it follows from the incidents (health/incidents.h). Zeros are the initial state. */
 struct death_excess {
-    int64_t amount;             /* of the completed minutes, in units of EXCESS_PER_LETTER */
+    int64_t amount; /* of the completed minutes, in units of EXCESS_PER_LETTER; below 0, a credit */
     int64_t failing_since;      /* 0 while the objective holds */
     int64_t began_at;           /* the first death that it includes, or 0 */
     struct finish_counts total; /* of the completed minutes since then */
@@ -68,13 +74,14 @@ struct death_excess {
     int64_t died_at; /* of the last death */
 };
 
-/* Completes the current minute if it has ended. Minutes without outcomes change nothing, so the result does not depend on how often
- * this is called. */
-void excess_advance(struct death_excess *x, double share, int64_t now);
-void excess_note_finish(struct death_excess *x, double share, int64_t now, bool is_death);
+/* Completes the current minute if it has ended. Call it before each outcome changes the number of `retrying` messages, so that the result
+ * does not depend on how often it is called. */
+void excess_advance(struct death_excess *x, double share, uint64_t retrying, int64_t now);
+/* Call excess_advance first. A death has a `count` of 1. */
+void excess_note_finish(struct death_excess *x, int64_t now, uint64_t count, bool is_death);
 /* Takes off one letter that was discarded, or whose redrive has succeeded. */
 void excess_note_resolved(struct death_excess *x);
-/* The amount if the current minute ended now. */
+/* The amount if the current minute ended now, but at least 0. */
 int64_t excess_projected(const struct death_excess *x, double share);
 
 /* -- the share of the last hour, for display --------------------------------------------------- */

@@ -26,11 +26,18 @@ uint64_t death_history_recent(const struct death_history *h) {
     return window_at(h, 0);
 }
 
-bool death_history_has_surge(const struct death_history *h, bool is_acknowledged) {
+uint64_t death_history_peak(const struct death_history *h) {
+    uint64_t peak = h->peak;
+    for (int age = 0; age < SURGE_MINUTES; age++)
+        peak = MAX(peak, window_at(h, age));
+    return peak;
+}
+
+bool death_history_has_surge(const struct death_history *h, uint64_t peak) {
     const uint64_t recent = death_history_recent(h);
     if (h->count < KNOWN_MINUTES_MIN || recent <= TOLERATED_DEATHS)
         return false;
-    uint64_t worst = is_acknowledged ? h->peak : 0;
+    uint64_t worst = peak;
     for (int age = SURGE_MINUTES; age + SURGE_MINUTES <= SURGE_HISTORY_MINUTES; age++)
         worst = MAX(worst, window_at(h, age));
     return recent >= SURGE_FACTOR * worst;

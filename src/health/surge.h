@@ -18,5 +18,7 @@ struct death_history {
 void death_history_add(struct death_history *h, int64_t minutes, uint64_t deaths);
 /* The deaths of the last SURGE_MINUTES. */
 uint64_t death_history_recent(const struct death_history *h);
-/* Compares those with the hour before or, for an acknowledged cause, with the peak. */
-bool death_history_has_surge(const struct death_history *h, bool is_acknowledged);
+/* The most deaths in any SURGE_MINUTES, including the last ones. */
+uint64_t death_history_peak(const struct death_history *h);
+/* Compares the recent deaths with the hour before, and with `peak`, which may be 0. */
+bool death_history_has_surge(const struct death_history *h, uint64_t peak);

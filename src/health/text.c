@@ -110,6 +110,9 @@ static void add_rule(const struct health *h, enum health_rule rule, struct buf *
     case HEALTH_RULE_SCHEDULE:
         add_schedules(&h->schedules, out);
         return;
+    case HEALTH_RULE_UNATTENDED:
+        describe_unattended(h->objectives.unattended.letters, out);
+        return;
     case HEALTH_RULE_LOOP:
         buf_printf(out, "message %" PRIu64 " keeps %s", h->message_id,
                    h->is_crash ? "crashing its worker" : "failing");

@@ -20,7 +20,7 @@
 #define LOG_FORMAT_VERSION 2 /* 1 had no dead letters' table; it was never released */
 /* The newest format of records that this program reads. Formats 3 to 10 only add record types and fields,
  * so segment headers still carry LOG_FORMAT_VERSION. */
-#define LOG_RECORD_FORMAT 10
+#define LOG_RECORD_FORMAT 11
 
 /* A piece of the log that ends with a whole frame; or with the frame that ends a segment. */
 #define LOG_PIECE_WHOLE 1

@@ -399,6 +399,7 @@ struct record_pattern {
 #define GROUP_SIGNATURE_FORMAT 4
 #define GROUP_RULES_FORMAT 4
 #define GROUP_VERSION_IDS_FORMAT 5
+#define GROUP_ACKNOWLEDGEMENT_FORMAT 11
 
 struct group_version {
     struct span name;
@@ -435,6 +436,8 @@ struct record_group {
     /* From GROUP_VERSION_IDS_FORMAT. Without them, the id of a version is its index. */
     bool has_version_ids;
     uint8_t version_ids[GROUP_VERSIONS_STORED];
+    /* From GROUP_ACKNOWLEDGEMENT_FORMAT. The duration of its acknowledgement, if a person has given one; otherwise 0. */
+    int64_t acknowledged_ms;
 };
 
 uint8_t record_group_version_id(const struct record_group *r, uint8_t index);

@@ -18,7 +18,27 @@ static bool has_rules(const struct record_group *g) {
     return r->is_muted || r->is_merge_target || r->is_retired || r->task != REGROUP_NONE ||
            r->merged_into != 0 || r->split_from != 0 || r->split_by.n > 0 ||
            r->successor_count > 0 || g->moved_in_seq != 0 || g->announce_at != 0 ||
-           g->has_version_ids;
+           g->has_version_ids || g->acknowledged_ms != 0;
+}
+
+/* Each part is written if it or a later one is needed. An acknowledgement is preceded by a flag that says whether the ids apply. */
+static void code_rule_additions(struct codec *c, struct record_group *g) {
+    CODE(c, g->announce_at, 8);
+    code_require(c, g->announce_at >= 0);
+    if (!code_has_more(c, g->has_version_ids || g->acknowledged_ms != 0)) {
+        code_require(c, g->announce_at > 0);
+        return;
+    }
+    for (unsigned i = 0; i < GROUP_VERSIONS_STORED; i++)
+        CODE_BYTE(c, g->version_ids[i], VERSION_NONE - 1);
+    if (!code_has_more(c, g->acknowledged_ms != 0)) {
+        g->has_version_ids = true;
+        return;
+    }
+    CODE_FLAGS(c, &g->has_version_ids);
+    CODE(c, g->acknowledged_ms, 8);
+    code_require(c, g->acknowledged_ms > 0 &&
+                        g->acknowledged_ms <= ACKNOWLEDGE_SECONDS_MAX * INT64_C(1000));
 }
 
 static void code_rules(struct codec *c, struct record_group *g) {
@@ -32,13 +52,8 @@ static void code_rules(struct codec *c, struct record_group *g) {
     for (unsigned i = 0; i < r->successor_count; i++)
         CODE(c, r->successors[i], 8);
     CODE(c, g->moved_in_seq, 8);
-    if (code_has_more(c, g->announce_at != 0 || g->has_version_ids)) {
-        CODE(c, g->announce_at, 8);
-        g->has_version_ids = code_has_more(c, g->has_version_ids);
-        for (unsigned i = 0; g->has_version_ids && i < GROUP_VERSIONS_STORED; i++)
-            CODE_BYTE(c, g->version_ids[i], VERSION_NONE - 1);
-        code_require(c, g->announce_at > 0 || (g->announce_at == 0 && g->has_version_ids));
-    }
+    if (code_has_more(c, g->announce_at != 0 || g->has_version_ids || g->acknowledged_ms != 0))
+        code_rule_additions(c, g);
     code_require(c, has_rules(g));
 }
 

@@ -18,6 +18,9 @@ struct act {
 /* -- cause groups ---------------------------------------------------------------------------- */
 
 /* Stored in the log by number: append only. */
+#define ACKNOWLEDGE_SECONDS_DEFAULT 86400
+#define ACKNOWLEDGE_SECONDS_MAX (365 * 86400)
+
 enum group_state { GROUP_OPEN = 0, GROUP_ACKNOWLEDGED = 1, GROUP_RESOLVED = 2 };
 #define GROUP_STATE_COUNT 3
 const char *group_state_name(enum group_state s);

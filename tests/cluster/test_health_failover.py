@@ -68,3 +68,29 @@ def test_a_new_leader_reports_the_recovery_of_an_incident(new_cluster):
         wait_for(lambda: len(endpoint.received) == 2)
         trigger, recovery = (json.loads(request.body) for request in endpoint.received)
         assert (recovery["event_action"], recovery["dedup_key"]) == ("resolve", trigger["dedup_key"])
+
+
+def test_a_new_leader_repeats_no_page_about_unattended_letters_and_loses_none(new_cluster):
+    cluster = new_cluster("--alerts-private")
+    cluster.init()
+    cluster.start()
+    with Endpoint(status=202) as endpoint:
+        first = cluster.leader()
+        client = Client(first, timeout=90)
+        policy = {"objectives": {"triage_seconds": 2}, "alerts": [pager(endpoint, "objective")]}
+        for name in "paged", "acknowledged", "due":
+            wait_for(lambda name=name: client.put(f"/queues/{name}", policy).status == 201)
+        for name in "paged", "acknowledged":
+            client.queue(name).dead()
+        wait_for(lambda: len(endpoint.received) == 2 and client.queue("nixie.alerts").info()["counts"]["succeeded"] == 2)
+        cause = client.change_group(client.queue("acknowledged").groups()[0]["key"], state="acknowledged", for_seconds=3600)
+        client.queue("due").dead()
+
+        first.kill()
+        client = Client(cluster.wait_for_leader(other_than=first), timeout=90)
+        wait_for(lambda: len(endpoint.received) == 3)
+        assert client.group(cause["key"])["acknowledged_until"] == cause["acknowledged_until"]
+        client.change_group(cause["key"], state="resolved")
+        wait_for(lambda: len(endpoint.received) == 4)
+        events = [json.loads(request.body) for request in endpoint.received]
+        assert [event["event_action"] for event in events] == ["trigger"] * 3 + ["resolve"] and " due: " in events[2]["payload"]["summary"]

@@ -44,6 +44,12 @@ int64_t look_regressed_at(struct engine *e, int queue, uint64_t key) {
     return g != NULL ? g->image.regressed_at : 0;
 }
 
+bool look_is_acknowledged(struct engine *e, int queue, uint64_t key) {
+    const struct queue *q = queue_by_name(&e->st, model_queue_name(queue));
+    const struct group *g = q != NULL ? group_by_key(&e->st, key, q->place) : NULL;
+    return g != NULL && g->image.state == GROUP_ACKNOWLEDGED;
+}
+
 struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum event failure) {
     uint32_t i = slot_find(&e->st, id);
     if (!i)

@@ -104,12 +104,21 @@ static size_t group_make(struct run *r, const struct model_death *d, uint64_t ke
 }
 
 /* Another letter comes to a group that was done with: it is open again. When letters left it in the
- * same tick, the engine says whether the last one went before. */
+ * same tick, the engine says whether the last one went before. Within a day of its last death or its acknowledgement, it also matters who
+ * has removed that letter, which only the engine knows, and only until a restart. */
 static void reopen(struct run *r, size_t group) {
     struct model_group *g = &r->m->groups[group];
     int64_t now = r->op->now;
     bool is_resolved = g->state == GROUP_RESOLVED, is_empty = members(r->m, group) == 0;
-    if (!is_resolved && is_empty && cause_lost_letter(r, g->key))
+    const bool is_acknowledged = g->state == GROUP_ACKNOWLEDGED;
+    const bool is_recent =
+        now - g->last_seen < 86400000 || (is_acknowledged && now - g->state_at < 86400000);
+    if (is_acknowledged &&
+        remember(r, r->look && !look_is_acknowledged(r->look, g->queue, g->key))) {
+        g->state = GROUP_OPEN;
+        g->state_at = now;
+    }
+    if (!is_resolved && is_empty && (is_recent || cause_lost_letter(r, g->key)))
         is_empty = remember(r, r->look && look_regressed_at(r->look, g->queue, g->key) == now);
     if ((!is_resolved && !is_empty) || g->total == 0)
         return; /* nothing had died there: it holds what was taken back while it waited */

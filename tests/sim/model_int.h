@@ -59,6 +59,7 @@ struct looked {
     uint8_t retry_count;
 };
 /* Of the cause's group in this queue, or 0. The engine's view shows only the primary group. */
+bool look_is_acknowledged(struct engine *e, int queue, uint64_t key);
 int64_t look_regressed_at(struct engine *e, int queue, uint64_t key);
 bool look_has_group(struct engine *e, int queue, uint64_t key);
 /* Zeros when there is no such message. */

@@ -20,16 +20,37 @@ struct world {
     size_t letter_count;
     int64_t due_times[64]; /* of the unfinished messages, the oldest first */
     size_t due_count;
-    int64_t acknowledged_at[26];
+    struct cause {
+        int64_t acknowledged_until, attended_until;
+        bool is_muted;
+    } causes[128]; /* by the name of the error */
+    struct overdue_cause overdue[128];
     char failing; /* the error of the late messages and the runs */
 };
 
 static struct error_id error_named(char name) {
-    return (struct error_id){.title_hash = (uint64_t)name};
+    return (struct error_id){.cause = (uint64_t)name, .title_hash = (uint64_t)name};
+}
+
+static bool is_unattended(const struct world *w, const struct stored_letter *l) {
+    const struct cause *cause = &w->causes[(int)l->error];
+    return w->facts.objectives.triage_ms != 0 && l->error != 0 && !cause->is_muted &&
+           l->died_at > cause->attended_until;
+}
+
+/* Of one error, or of all. */
+static uint64_t count_unattended(const struct world *w, struct error_id error) {
+    uint64_t count = 0;
+    for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++)
+        count += is_unattended(w, l) &&
+                 (error_id_is_mixed(error) || error.title_hash == (uint64_t)l->error);
+    return count;
 }
 
 static uint64_t count_letters(void *ctx, const struct objective_incident *incident) {
     const struct world *w = ctx;
+    if (incident->kind == INCIDENT_UNATTENDED)
+        return count_unattended(w, incident->harm.error);
     uint64_t count = 0;
     for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++) {
         const bool is_mixed = error_id_is_mixed(incident->harm.error);
@@ -58,9 +79,69 @@ static int64_t newest_due_at(void *ctx, int64_t until) {
     return newest;
 }
 
-static int64_t acknowledged_at(void *ctx, struct error_id error) {
+static struct error_facts error_facts(void *ctx, struct error_id error, int64_t now) {
     const struct world *w = ctx;
-    return error.title_hash >= 'A' ? w->acknowledged_at[error.title_hash - 'A'] : 0;
+    const uint64_t name = error.cause != 0 ? error.cause : error.title_hash;
+    return (struct error_facts){.is_acknowledged = now < w->causes[name].acknowledged_until,
+                                .is_placeholder = name == '?',
+                                .is_muted =
+                                    w->facts.objectives.triage_ms != 0 && w->causes[name].is_muted,
+                                .has_unattended_letters = count_unattended(w, error) > 0};
+}
+
+static uint64_t peak_deaths(void *ctx, struct error_id error, int64_t until) {
+    const struct world *w = ctx;
+    const struct stored_letter *end = w->letters + w->letter_count;
+    uint64_t peak = 0;
+    for (const struct stored_letter *first = w->letters; first < end; first++) {
+        uint64_t count = 0;
+        for (const struct stored_letter *l = first;
+             l < end && l->died_at <= until &&
+             l->died_at - first->died_at < (int64_t)SURGE_MINUTES * MINUTE;
+             l++)
+            count += error.title_hash == (uint64_t)l->error;
+        peak = count > peak ? count : peak;
+    }
+    return peak;
+}
+
+static void list_overdue(struct world *w) {
+    bool is_listed[128] = {0};
+    w->facts.overdue_count = 0;
+    for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++) {
+        if (!is_unattended(w, l) || w->facts.now - l->died_at < w->facts.objectives.triage_ms ||
+            is_listed[(int)l->error])
+            continue;
+        is_listed[(int)l->error] = true;
+        w->overdue[w->facts.overdue_count++] =
+            (struct overdue_cause){error_named(l->error), .died_at = l->died_at};
+    }
+}
+
+static void succeed(struct world *w, uint64_t count) {
+    incidents_advance(&w->state, &w->facts.deaths, w->facts.now);
+    incidents_note_successes(&w->state, w->facts.now, count);
+}
+
+static struct death_note death_of(struct world *w, char error, int64_t died_at) {
+    return (struct death_note){error_named(error),
+                               .died_at = died_at,
+                               .leaves_no_letter = error == '!',
+                               .awaits_error = error == '?',
+                               .is_placeholder = error == '?',
+                               .is_acknowledged =
+                                   died_at < w->causes[(int)error].acknowledged_until};
+}
+
+static void decide(struct world *w, char step, char error) {
+    struct cause *cause = &w->causes[(int)error];
+    if (step == 'u') {
+        cause->is_muted = true;
+    } else {
+        cause->acknowledged_until = step == 'a' ? w->facts.now + INT64_C(1440) * MINUTE : 0;
+        cause->attended_until = step == 'a' ? cause->acknowledged_until - 1 : w->facts.now;
+    }
+    w->state.must_count_letters = true;
 }
 
 static struct error_id error_of(void *ctx, const struct objective_incident *incident) {
@@ -70,10 +151,9 @@ static struct error_id error_of(void *ctx, const struct objective_incident *inci
 
 /* The error `?` awaits a report, and `!` leaves no letter. */
 static void die(struct world *w, char error) {
-    const struct death_note death = {error_named(error), .died_at = w->facts.now,
-                                     .leaves_no_letter = error == '!',
-                                     .awaits_error = error == '?'};
-    incidents_note_death(&w->state, &w->facts.objectives, w->facts.now, &death);
+    const struct death_note death = death_of(w, error, w->facts.now);
+    incidents_note_death(&w->state, &w->facts.deaths, w->facts.now, &death);
+    w->facts.deaths.retrying -= w->facts.deaths.retrying > 0;
     if (error != '!')
         w->letters[w->letter_count++] = (struct stored_letter){error, w->facts.now, HERE};
 }
@@ -84,7 +164,8 @@ static void change_letter(struct world *w, char step, char error) {
     while (l->error != (step == 'e' ? '?' : error) || (step == 't' && l->place != HERE))
         l++;
     if (step == 'e') {
-        incidents_note_late_error(&w->state, l->died_at, error_named('?'), error_named(error));
+        const struct death_note death = death_of(w, error, l->died_at);
+        incidents_note_late_error(&w->state, &w->facts.objectives, error_named('?'), &death);
         l->error = error;
     } else if (step == 'r') {
         CHECK(incidents_note_repeat(&w->state, &w->facts.objectives, error_named(error), l->died_at,
@@ -125,16 +206,27 @@ static void change_due_times(struct world *w, long count, char step) {
     f->newest_late_at = newest_due_at(w, f->now - f->objectives.finish_ms);
 }
 
+static void change_schedule(struct world *w, long count, char step, char name) {
+    const struct incident_facts *f = &w->facts;
+    w->schedules[name - 'A'] =
+        (struct schedule_facts){.schedule = (uint64_t)name,
+                                .is_dead = step == 'D',
+                                .dead_due_at = step == 'D' ? f->now : 0,
+                                .next_due_at = step == 'D' ? f->now + count * MINUTE : 0,
+                                .overdue = step == 'V' ? f->now - MINUTE : 0,
+                                .has_unfinished_run = step == 'V' || step == 'U',
+                                .succeeded_at = step == 'S' ? f->now : 0};
+}
+
 /* A step is a count, a verb, and for most verbs the name of an error or a schedule. */
 static void take_step(struct world *w, long count, char step, char name) {
     struct incident_facts *f = &w->facts;
-    struct schedule_facts *schedule = &w->schedules[name >= 'A' ? name - 'A' : 0];
     switch (step) {
     case 'm': /* minutes pass, with one review at their end */
         f->now += count * MINUTE;
         break;
     case 's': /* successes */
-        incidents_note_successes(&w->state, &f->objectives, f->now, (uint64_t)count);
+        succeed(w, (uint64_t)count);
         break;
     case 'd': /* deaths */
         while (count-- > 0)
@@ -143,16 +235,23 @@ static void take_step(struct world *w, long count, char step, char name) {
     case 'p': /* minutes pass with a death and a success in each */
         for (; count > 0; count--, f->now += MINUTE) {
             die(w, name);
-            incidents_note_successes(&w->state, &f->objectives, f->now, 1);
+            succeed(w, 1);
         }
         break;
+    case 'R': /* so many messages await a retry; each death is one of them */
+        f->deaths.retrying = (uint64_t)count;
+        break;
     case 'a': /* a person acknowledges a cause, */
+    case 'u': /* mutes it, */
     case 'z': /* or resolves it */
-        w->acknowledged_at[name - 'A'] = step == 'a' ? f->now : 0;
-        w->state.must_count_letters = true;
+        decide(w, step, name);
+        break;
+    case 'W': /* the workers are gone */
+        f->lacks_workers = true;
         break;
     case 'E': /* from now on, late messages and runs have this error */
         w->failing = name;
+        f->newest_late_error = error_named(name);
         break;
     case 'x': /* an operator removes letters, or they succeed, */
     case 't': /* they are sent to another queue, */
@@ -180,26 +279,20 @@ static void take_step(struct world *w, long count, char step, char name) {
     case 'V': /* a schedule is overdue, */
     case 'U': /* a later run is only enqueued, */
     case 'S': /* or a run succeeds */
-        *schedule =
-            (struct schedule_facts){.schedule = (uint64_t)name,
-                                    .is_dead = step == 'D',
-                                    .dead_due_at = step == 'D' ? f->now : 0,
-                                    .next_due_at = step == 'D' ? f->now + count * MINUTE : 0,
-                                    .overdue = step == 'V' ? f->now - MINUTE : 0,
-                                    .has_unfinished_run = step == 'V' || step == 'U',
-                                    .succeeded_at = step == 'S' ? f->now : 0};
+        change_schedule(w, count, step, name);
         break;
     default:
         abort();
     }
 }
 
-/* "late dying:A dying:B+ (dying:C)": `+` shares the page before it, and parentheses mark an inactive one. */
+/* "late dying:A dying:B+ (dying:C)": `+` shares the page before it, and parentheses mark an inactive one. An incident of the kind
+ * INCIDENT_UNATTENDED is "kept". */
 static void describe(const struct incident_state *s, struct buf *out) {
-    static const char *const kinds[] = {"late", "dying:", "silent", "schedule:"};
+    static const char *const kinds[] = {"late", "dying:", "silent", "schedule:", "kept:"};
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
         buf_printf(out, "%s%s%s", x > s->open ? " " : "", x->is_active ? "" : "(", kinds[x->kind]);
-        if (x->kind == INCIDENT_DYING)
+        if (x->kind == INCIDENT_DYING || x->kind == INCIDENT_UNATTENDED)
             buf_add_byte(out, error_id_is_mixed(x->harm.error) ? '*'
                                                                : (uint8_t)x->harm.error.title_hash);
         if (x->kind == INCIDENT_SCHEDULE)
@@ -213,16 +306,18 @@ static struct world *world_new(const struct objectives *objectives) {
     struct world *w = calloc(1, sizeof *w);
     if (w == NULL)
         abort();
-    w->facts = (struct incident_facts){.now = START,
-                                       .objectives = *objectives,
-                                       .schedules = w->schedules,
-                                       .schedule_count = 26,
-                                       .newest_due_at = newest_due_at,
-                                       .count_letters = count_letters,
-                                       .count_resent = count_resent,
-                                       .acknowledged_at = acknowledged_at,
-                                       .error_of = error_of,
-                                       .ctx = w};
+    w->facts =
+        (struct incident_facts){.now = START,
+                                .objectives = *objectives,
+                                .schedules = w->schedules,
+                                .schedule_count = 26,
+                                .newest_due_at = newest_due_at,
+                                .count_letters = count_letters,
+                                .count_resent = count_resent,
+                                .deaths = {&w->facts.objectives, 0, error_facts, peak_deaths, w},
+                                .overdue_causes = w->overdue,
+                                .error_of = error_of,
+                                .ctx = w};
     incidents_judge(&w->state, &w->facts);
     return w;
 }
@@ -238,12 +333,16 @@ static void play(struct world *w, const char *script) {
         const long count = strtol(script, &rest, 10);
         const char name = rest[1] != ' ' ? rest[1] : '\0';
         take_step(w, rest == script ? 1 : count, rest[0], name);
+        list_overdue(w);
         incidents_judge(&w->state, &w->facts);
         script = rest + (name != '\0' ? 2 : 1);
         script += *script == ' ';
     }
 }
 
+#define TRIAGE                                                                                     \
+    .finish_ms = INT64_C(10) * MINUTE, .triage_ms = INT64_C(1440) * MINUTE, .has_dead_share = true
+static const struct objectives triage = {TRIAGE, .dead_share = 0.1}, triage_zero = {TRIAGE};
 static const struct objectives none = {0}, zero = {.has_dead_share = true},
                                tenth = {.has_dead_share = true, .dead_share = 0.1},
                                hourly = {.has_dead_per_hour = true, .dead_per_hour = 60},
@@ -330,18 +429,18 @@ static const struct {
     {&tenth, "999dA 120m 20dA 279s 1m", "(dying:A) dying:A"},
 
     /* Acknowledged causes */
-    {&zero, "dA 1m aA s 1440m", "dying:A"},
-    {&zero, "dA 1m aA s 1441m", "(dying:A)"},
+    {&zero, "dA 1m aA s 1439m", "dying:A"},
+    {&zero, "dA 1m aA s 1440m", "(dying:A)"},
     {&zero, "dA 1m aA s 60m zA 1m", "(dying:A)"},
-    {&zero, "aA dA 1m s 60m", "(dying:A)"},
+    {&zero, "aA dA 1m s 60m dA 1m", ""},
+    {&zero, "aA dA 1440m dA 1m", "dying:A"},
+    {&zero, "aA dA dB 1m", "dying:B"},
     {&zero, "dA 1m aB s 60m", "(dying:A)"},
-    {&zero, "dA 1m aA xA", ""},
-    {&zero, "dA 1m s 40m aA 60m dA 1m", "dying:A"}, /* I3 */
-    {&zero, "dA 1m s 40m aA 1441m", "(dying:A)"},
-    {&zero, "dA 1m s 40m dA 1m s 40m aA", "(dying:A) dying:A"},
-    {&zero, "30dA 1m s 40m aA 299dA 1m", "dying:A"},
+    {&zero, "dA 1m aA xA zA", ""},
+    {&zero, "dA 1m s 40m aA 60m dA 1m", "(dying:A)"}, /* I3 */
+    {&zero, "30dA 1m s 40m aA 299dA 1m", "(dying:A)"},
     {&zero, "30dA 1m s 40m aA 300dA 1m", "(dying:A) dying:A"},
-    {&zero, "dA 1m aA 60m 11dA 1m s 60m 11xA 1m", "(dying:A)"},
+    {&zero, "dA 1m aA 60m 11dA 1m s 60m 11xA 1m", "(kept:A) dying:A"},
     {&zero, "dA 9m aA dB 9m aB dC 9m aC dD 9m dE 1m", "dying:A dying:B dying:C dying:D dying:E"},
     {&tenth, "20dA 9m aA 20dB 9m aB 20dC 9m aC 20dD 9m 20dE 1m",
      "dying:A dying:B dying:C dying:D dying:E"},
@@ -349,8 +448,67 @@ static const struct {
     {&all, "s 1m dA 1m aA 60m", "dying:A"},
     {&tenth, "30dA 1m aA 999s 600m 299dA 1m", "dying:A"},
     {&tenth, "30dA 1m aA 999s 600m 300dA 1m", "(dying:A) dying:A"},
-    {&tenth, "30dA 1m aA 999s 600m 300dA 1m 999s 1m", ""},
+    {&tenth, "30dA 1m aA 999s 600m 300dA 1m 999s 600m 999dA 1m", "(dying:A) dying:A"},
+    {&tenth, "30dA 1m aA 999s 600m 300dA 1m 999s zA 1m", ""},
     {&tenth, "30dA 1m aA 999s 600m zA 1m", ""},
+    {&tenth, "30dA 1m 999s 600m aA 299dA 1m", ""}, /* without an incident */
+    {&tenth, "30dA 1m 999s 600m aA 300dA 1m", "dying:A"},
+    {&tenth, "aA 200pA", ""},
+    {&tenth, "aA 200pA 50dA 1m", "dying:A"},
+    {&tenth, "10dA 1m aA 5dB 1m", ""},
+    {&finish, "EA L aA F s 600m", "(kept:A)"}, /* I9 */
+    {&finish, "EA L aA F s 1440m", ""},
+    {&finish, "EA L aA F s zA", ""},
+    {&none, "EA DB aA SB", "(kept:A)"},
+    {&all, "EA L aA 5m 99dA 1m", "late"},
+
+    /* Credit for the messages that await a retry */
+    {&tenth, "20R 980s 4m 20dA 1m", ""},
+    {&tenth, "100R 900s 4m 100dA 1m", ""},
+    {&tenth, "120R 880s 4m 120dA 1m", "dying:A"},
+    {&tenth, "5R 9999s 4m 30dA 1m", "dying:A"},
+    {&tenth, "20R 980s 1m 0R 1m 20dA 1m", "dying:A"},
+    {&tenth, "20R 980s 4m 20d? 5m", ""},
+    {&hourly, "20R 60m 20dA 1m", "dying:A"},
+
+    /* Unattended letters */
+    {&triage, "dA 1439m", ""},
+    {&triage, "dA 1440m", "kept:A"},
+    {&triage, "dA 1440m xA", ""},
+    {&triage, "dA 1440m zA", ""},
+    {&triage, "dA 1440m uA", ""},
+    {&triage, "dA 1440m aA 1439m", "kept:A"},
+    {&triage, "dA 1440m aA dA 1440m", ""},
+    {&triage, "dA 1m aA 9999m", ""},
+    {&triage, "dA 5m dB 1435m 5m", "kept:A kept:B+"},
+    {&triage, "dA 6m dB 1434m 6m", "kept:A kept:B"},
+    {&triage_zero, "dA 1m s 9999m", "(dying:A)"},
+
+    /* One page for one problem */
+    {&triage, "30dA 1m 999s 9999m", "(kept:A)"},
+    {&triage, "30dA 1m 999s 1400m 30dA 1m 999s 1400m 299dA 1m", "kept:A"},
+    {&triage, "30dA 1m 999s 1400m 300dA 1m", "kept:A dying:A"},
+    {&triage, "30dA 1m 999s 1441m 30dA 1m", "(kept:A) dying:A"},
+    {&triage, "30dA 2000m 30dA 1m", "dying:A"},
+    {&triage, "30dA 1m 999s 600m 30dB 1m", "kept:A dying:B"},
+    {&triage, "30d? 2m 999s 40m 30d? 2m", "(kept:?) dying:?"},
+    {&triage, "EA L F dA s 600m L", "kept:A late+"},
+    {&triage, "EA L F dA s 600m L F s", "kept:A"},
+    {&triage, "EA L F dA s 600m EB L", "kept:A late"},
+    {&triage, "EA L F dA s 600m W L", "kept:A late"},
+    {&triage, "EA L F dA s 600m L 6m W L", "kept:A (late+) late"},
+    {&triage, "EA L F dA s 600m L 6m EB L", "kept:A (late+) late"},
+    {&triage, "EA L 60m 99dA 1m", "late dying:A+"},
+    {&triage, "EA 99DB dA SB 600m 99DB", "kept:A schedule:B+"},
+    {&triage_zero, "EA L 29m s dA 1m", "late dying:A+"},
+    {&triage_zero, "dA 1m s 40m dA 1m", "(dying:A) dying:A"},
+
+    /* Muted causes */
+    {&triage, "uA 20dA 1m", "dying:A"},
+    {&triage, "uA 20dA dB 1m", "dying:B"},
+    {&triage, "uA 20dA dB 9m 20dA 1m", "dying:B dying:A+"},
+    {&triage, "uA 20dA 1m 999s 1m", ""},
+    {&tenth, "uA 20dA dB 1m", "dying:A"},
 
     /* Errors that are reported late */
     {&zero, "d? eA 1m", "dying:A"},
@@ -415,7 +573,10 @@ static const struct {
     {&all, "EA dA 6m L", "dying:A late+"},
     {&all, "EA dA 7m L", "dying:A late"},
     {&all, "EB L dA 1m", "late dying:A"},
-    {&all, "L VB dA 1m", "late schedule:B dying:A"},
+    {&all, "L VB dA 1m", "late schedule:B+ dying:A"},
+    {&all, "VB 1m L", "schedule:B late+"},
+    {&all, "L 60m VB", "late schedule:B+"},
+    {&all, "L 99DB", "late schedule:B"},
     {&all, "E? 99DB d? eA 1m", "schedule:B dying:A+"},
     {&none, "EA DA DB 6m DC", "schedule:A schedule:B+ schedule:C"},
 };
@@ -471,6 +632,17 @@ static void outages_with_many_errors_end_no_older_page(void) {
     world_free(w);
 }
 
+static void any_number_of_overdue_causes_share_a_page(void) {
+    struct world *w = world_new(&triage);
+    for (char name = 'A'; name <= 'Z'; name++)
+        play(w, (char[]){'d', name, ' ', '9', 's', '\0'});
+    play(w, "1440m 60m 60m");
+    CHECK_EQ(w->state.open_count, INCIDENT_INACTIVE_MAX);
+    for (uint32_t i = 0; i < w->state.open_count; i++)
+        CHECK_EQ(w->state.open[i].page, w->state.open[0].id);
+    world_free(w);
+}
+
 static void schedules_share_a_page_at_the_limit(void) {
     struct world *w = world_new(&none);
     for (char name = 'A'; name <= 'Z'; name++)
@@ -507,6 +679,7 @@ int main(void) {
     RUN(only_an_incident_that_would_keep_a_letter_takes_its_next_death);
     RUN(old_incidents_merge_and_keep_their_letters);
     RUN(outages_with_many_errors_end_no_older_page);
+    RUN(any_number_of_overdue_causes_share_a_page);
     RUN(schedules_share_a_page_at_the_limit);
     RUN(a_clock_that_is_set_back_delays_no_page);
     RUN(only_harm_is_worth_a_record);

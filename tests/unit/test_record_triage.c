@@ -161,6 +161,8 @@ static void group_round_trip(void) {
                                            .successors = {any64(), any64()}};
             r.moved_in_seq = any64();
         }
+        r.has_version_ids = i % 5 < 2;
+        r.acknowledged_ms = i % 7 < 3 ? 1 + (int64_t)rng_below(&rng, ACKNOWLEDGE_SECONDS_MAX) : 0;
         struct span parts[GROUP_SPANS];
         struct span data = joined(&b, parts, record_group_spans(&r, parts));
         struct span m = span_of(meta, group_put(meta, &r));
@@ -176,6 +178,7 @@ static void group_round_trip(void) {
               versions_equal(s.version_count, s.versions, r.versions));
         CHECK(span_equal(s.title, r.title) && span_equal(s.error_class, r.error_class) &&
               span_equal(s.owner, r.owner) && span_equal(s.note, r.note));
+        CHECK(s.has_version_ids == r.has_version_ids && s.acknowledged_ms == r.acknowledged_ms);
         CHECK(s.site == r.site && s.lines == r.lines && span_equal(s.pattern, r.pattern) &&
               span_equal(s.culprit, r.culprit));
         CHECK(s.rules.is_muted == r.rules.is_muted && s.rules.task == r.rules.task &&
@@ -183,7 +186,7 @@ static void group_round_trip(void) {
               s.rules.split_from == r.rules.split_from &&
               span_equal(s.rules.split_by, r.rules.split_by) &&
               s.rules.successors[1] == r.rules.successors[1] && s.moved_in_seq == r.moved_in_seq);
-        if (i < 20 && r.site == 0 &&
+        if (i < 40 && r.site == 0 && !r.has_version_ids && r.acknowledged_ms == 0 &&
             r.rules.task == REGROUP_NONE) /* optional fields can be cut off */
             cuts_are_corrupt(read_group, m, data);
         for (int k = 0; k < 20; k++)

@@ -47,7 +47,7 @@ static void put_pages(struct span queue, struct incident_list list, struct buf *
             continue;
         begin_sample(pages.name, queue, out);
         buf_printf(out, ",kind=\"%s\",page=\"%" PRIu64 "\"} %zu\n",
-                   incident_kind_name(incident->kind), incident->page, count);
+                   incident_kind_name(incident_first_kind(incident)), incident->page, count);
     }
 }
 

@@ -32,6 +32,10 @@ static void put_versions(struct json_writer *w, const struct group_view *g) {
 static void put_state(struct json_writer *w, const struct group_view *g) {
     view_str(w, "state", group_state_name(g->state));
     view_time_or_null(w, "state_at", g->state_at);
+    /* Programs that acknowledge a cause in the usual way get the members that they know. */
+    if (g->acknowledged_until != 0 &&
+        g->acknowledged_until != g->state_at + ACKNOWLEDGE_SECONDS_DEFAULT * INT64_C(1000))
+        view_time(w, "acknowledged_until", g->acknowledged_until);
     view_text_or_null(w, "owner", g->owner);
     view_text_or_null(w, "note", g->note);
     view_time_or_null(w, "regressed_at", g->regressed_at);
@@ -213,8 +217,9 @@ static void read_rules(const struct fields *f, struct group_change *change) {
 
 static struct group_change read_change(const struct json *v, struct field_errors *errors,
                                        struct span *ret_reason) {
-    static const char *const names[] = {"state",    "owner",  "note",     "muted", "merged_into",
-                                        "split_by", "reason", "expected", NULL};
+    static const char *const names[] = {"state",       "owner",    "note",   "muted",
+                                        "merged_into", "split_by", "reason", "expected",
+                                        "for_seconds", NULL};
     const char *states[GROUP_STATE_COUNT + 1] = {NULL};
     for (int i = 0; i < GROUP_STATE_COUNT; i++)
         states[i] = group_state_name((enum group_state)i);
@@ -228,6 +233,10 @@ static struct group_change read_change(const struct json *v, struct field_errors
     fields_known(&f, names);
     change.has_state = json_get(v, "state") != NULL;
     change.state = (enum group_state)field_choice(&f, "state", states, GROUP_OPEN);
+    change.acknowledged_ms = 1000 * field_int(&f, "for_seconds", 1, ACKNOWLEDGE_SECONDS_MAX, 0);
+    if (change.acknowledged_ms != 0 && change.state != GROUP_ACKNOWLEDGED)
+        field_error_add(errors, "", "for_seconds", "not_allowed",
+                        "requires the state acknowledged");
     change.has_owner = read_text(&f, "owner", LIMIT_OWNER, &change.owner);
     change.has_note = read_text(&f, "note", LIMIT_NOTE, &change.note);
     *ret_reason = field_string(&f, "reason", LIMIT_AUDIT_REASON);

@@ -7,11 +7,12 @@
 
 static void put_incident(struct json_writer *w, const struct incident_view *v) {
     const struct objective_incident *incident = v->incident;
+    const enum incident_kind kind = incident_shown_kind(incident);
     struct buf text = {.max = SIZE_MAX};
     json_begin(w, '{');
     view_number(w, "id", incident->id);
     view_number(w, "page", incident->page);
-    view_str(w, "kind", incident_kind_name(incident->kind));
+    view_str(w, "kind", incident_kind_name(kind));
     if (incident_objective_name(v) != NULL)
         view_str(w, "objective", incident_objective_name(v));
     view_time(w, "since", incident->opened_at);
@@ -31,9 +32,9 @@ static void put_incident(struct json_writer *w, const struct incident_view *v) {
         title_hide_values(v->title, &text);
         view_text(w, "error", buf_span(&text));
     }
-    if (incident->kind == INCIDENT_DYING)
+    if (kind == INCIDENT_DYING || kind == INCIDENT_UNATTENDED)
         view_number(w, "letters", incident->letters);
-    if (incident->kind == INCIDENT_SCHEDULE)
+    if (kind == INCIDENT_SCHEDULE)
         view_text(w, "schedule", v->schedule.name);
     json_end(w, '}');
     buf_release(&text);

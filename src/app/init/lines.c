@@ -63,9 +63,13 @@ static struct lines recommend(const struct setup *s) {
         {.name = "default.objectives.dead_share",
          .value = "5%",
          .replaces = {"objectives-default"},
+         .comment = "Page once ten more of a queue's messages have died than this share allows."},
+        {.name = "default.objectives.triage_seconds",
+         .value = "1d",
+         .replaces = {"objectives-default"},
          .comment =
-             "Page once ten more of a queue's messages have died than this share allows. Give a queue\n"
-             "# with rare or precious jobs its own share of 0, so that one death pages."},
+             "Page once for each cause whose dead letters nobody has redriven, discarded, acknowledged\n"
+             "# or muted within a day."},
         {.name = "pager",
          .value = s->pager,
          .example = "pagerduty:KEY",

@@ -4,10 +4,12 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
+#include "cli/shared/comparison.h"
 #include "cli/text.h"
 #include "cli/when.h"
 #include "diagnosis/fingerprint/cause.h"
 #include "model/policy/group_by.h"
+#include "model/triage.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -175,6 +177,8 @@ static void print_state(const struct json *group) {
         when_add(since, &text);
     }
     out_fact("state", buf_span(&text));
+    if (reply_text(group, "acknowledged_until").n > 0)
+        print_time("ack until", reply_text(group, "acknowledged_until"));
     if (regressed.n > 0) {
         int64_t quiet_s = reply_number(group, "quiet_seconds", -1);
         buf_clear(&text);
@@ -220,114 +224,6 @@ static void print_versions(const struct cli *cli, const struct json *versions) {
     for (size_t i = 0; i < n; i++)
         out_item(&o, json_at(versions, i));
     (void)out_finish(&o, CLI_DONE); /* whoever prints the page checks standard output */
-}
-
-/* Only all is 100%, and only none is 0%. */
-static void add_share(const struct json *share, struct buf *text) {
-    const uint64_t matching = count_of(share, "matching"), compared = count_of(share, "compared");
-    const double percent = compared > 0 ? 100 * (double)matching / (double)compared : 0;
-    if (matching > 0 && percent < 1)
-        buf_add_str(text, "<1%");
-    else
-        buf_printf(text, "%.0f%%", matching < compared && percent > 99 ? 99 : percent);
-}
-
-/* The messages that a cause's letters are compared with. */
-struct baseline {
-    const char *name;
-    const char
-        *member; /* of the comparison and of each difference; NULL if there are no such messages */
-    const char *singular, *plural;
-};
-
-static const struct baseline *baseline_of(const struct json *comparison) {
-    static const struct baseline all[] = {
-        {"neighbors", "succeeded", "neighboring record without a failure",
-         "neighboring records without a failure"},
-        {"other_causes", "others", "letter of another cause", "letters of other causes"},
-        {"none", NULL, NULL, NULL},
-        {NULL, "succeeded", "succeeded message", "succeeded messages"},
-    };
-    const struct baseline *b = all;
-    while (b->name != NULL && !span_equal_str(reply_text(comparison, "baseline"), b->name))
-        b++;
-    return b;
-}
-
-static void print_difference(const struct json *difference, const struct baseline *b,
-                             bool has_retries, struct buf *text) {
-    const struct span among = reply_text(difference, "among");
-    buf_clear(text);
-    buf_add_str(text, "  ");
-    buf_add_span(text, reply_text(difference, "field"));
-    buf_add_byte(text, ' ');
-    buf_add_span(text, reply_text(difference, "description"));
-    buf_add_str(text, " in ");
-    add_share(json_get(difference, "letters"), text);
-    buf_add_str(text, has_retries ? " of these messages" : " of these letters");
-    if (b->member != NULL) {
-        buf_add_str(text, " and ");
-        add_share(json_get(difference, b->member), text);
-        buf_printf(text, " of %s%s", b->plural, among.n > 0 ? " where " : "");
-        buf_add_span(text, among);
-    }
-    out_line(buf_span(text));
-}
-
-static void add_comparison_title(const struct json *comparison, const struct baseline *b,
-                                 bool has_differences, bool has_retries, struct buf *text) {
-    if (b->member == NULL) {
-        buf_add_str(text, "There are no succeeded messages to compare with. ");
-        buf_add_str(text, has_differences ? "The error points to these fields:"
-                                          : "The error points to no field.");
-    } else if (!has_differences && count_of(comparison, b->member) == 0) {
-        buf_add_str(text, "The queue holds no succeeded messages to compare with.");
-    } else {
-        buf_add_str(text, has_differences ? "Differences between "
-                                          : "No significant difference between ");
-        text_add_counted(count_of(comparison, "letters"),
-                         has_retries ? "failed message and " : "dead letter and ",
-                         has_retries ? "failed messages and " : "dead letters and ", text);
-        text_add_counted(count_of(comparison, b->member), b->singular, b->plural, text);
-        if (reply_text(comparison, "computed_at").n > 0) {
-            buf_add_str(text, ", as of ");
-            when_add(reply_text(comparison, "computed_at"), text);
-        }
-        buf_add_byte(text, has_differences ? ':' : '.');
-    }
-}
-
-static void print_comparison(const struct json *comparison, bool has_retries) {
-    if (count_of(comparison, "letters") == 0)
-        return;
-    const struct json *hints = json_get(comparison, "hints");
-    const struct json *differences = hints != NULL ? hints : json_get(comparison, "differences");
-    const size_t n = json_is(differences, JSON_ARRAY) ? json_count(differences) : 0;
-    const struct baseline *b = baseline_of(comparison);
-    const struct span error = reply_text(comparison, "neighbors_error");
-    struct buf text = {.max = TEXT_BYTES_MAX}, correlated = {.max = TEXT_BYTES_MAX};
-    add_comparison_title(comparison, b, n > 0, has_retries, &text);
-    out_line(span_str(""));
-    out_line(buf_span(&text));
-    for (size_t i = 0; i < n; i++) {
-        const struct json *difference = json_at(differences, i);
-        if (json_get(difference, "correlated") == NULL) {
-            print_difference(difference, b, has_retries, &text);
-        } else {
-            buf_add_str(&correlated, correlated.n == 0 ? "  Correlated fields: " : ", ");
-            buf_add_span(&correlated, reply_text(difference, "field"));
-        }
-    }
-    if (correlated.n > 0)
-        out_line(buf_span(&correlated));
-    if (error.n > 0) {
-        buf_clear(&text);
-        buf_add_str(&text, "The neighboring records could not be read: ");
-        buf_add_span(&text, error);
-        out_line(buf_span(&text));
-    }
-    buf_release(&text);
-    buf_release(&correlated);
 }
 
 /* One full error. */
@@ -423,7 +319,7 @@ static void print_page(const struct cli *cli, const struct page *p) {
     print_state(group);
     print_rules(group);
     print_versions(cli, json_get(group, "versions"));
-    print_comparison(p->comparison, json_get(group, "retrying") != NULL);
+    comparison_print(p->comparison, json_get(group, "retrying") != NULL);
     if (p->newest != NULL)
         print_newest(p->newest);
     print_ids(p);
@@ -558,6 +454,7 @@ static int show(struct remote *r, struct page *p) {
 
 struct change {
     bool acks, resolves, opens, mutes, unmutes, unmerges, unsplits;
+    int64_t for_seconds; /* 0: not given */
     const char *merge_into, *split_by;
     const char *owner, *note, *reason; /* NULL: stays; empty: none */
 };
@@ -582,6 +479,8 @@ static int change(struct remote *r, struct page *p, const struct change *c) {
                   : c->resolves ? "resolved"
                   : c->opens    ? "open"
                                 : NULL);
+    if (c->for_seconds != 0)
+        member_put_number(&w, "for_seconds", (uint64_t)c->for_seconds);
     put_text_or_null(&w, "owner", c->owner);
     put_text_or_null(&w, "note", c->note);
     if (c->mutes || c->unmutes) {
@@ -609,6 +508,8 @@ static int check(const struct cli *cli, const char *key, const struct change *c)
     int code = check_key(cli, key);
     if (code < 0 && c->acks + c->resolves + c->opens > 1)
         code = cli_usage_error(cli, "--ack, --resolve or --open: only one of them");
+    if (code < 0 && c->for_seconds != 0 && !c->acks)
+        code = cli_usage_error(cli, "--for requires --ack");
     if (code < 0 && c->mutes && c->unmutes)
         code = cli_usage_error(cli, "--mute or --unmute: only one of them");
     if (code < 0 && count_moves(c) > 1)
@@ -626,7 +527,15 @@ static int check(const struct cli *cli, const char *key, const struct change *c)
 static struct change given;
 
 static const struct option_spec options[] = {
-    {.name = "ack", .flag = &given.acks, .help = "acknowledge the cause, to limit its pages"},
+    {.name = "ack",
+     .flag = &given.acks,
+     .help = "acknowledge the cause, so that it pages only for a surge or an outage"},
+    {.name = "for",
+     .value = "DURATION",
+     .seconds = &given.for_seconds,
+     .min = 1,
+     .max = ACKNOWLEDGE_SECONDS_MAX,
+     .help = "with --ack: how long that lasts, such as 4h or 1w (default: 1d)"},
     {.name = "resolve", .flag = &given.resolves, .help = "mark the cause as resolved"},
     {.name = "open", .flag = &given.opens, .help = "reopen the cause"},
     {.name = "owner",
@@ -639,7 +548,7 @@ static const struct option_spec options[] = {
      .text = &given.note,
      .max = LIMIT_NOTE,
      .help = "set a note; an empty value clears it"},
-    {.name = "mute", .flag = &given.mutes, .help = "send no alerts for the cause"},
+    {.name = "mute", .flag = &given.mutes, .help = "treat the cause as expected noise"},
     {.name = "unmute", .flag = &given.unmutes, .help = "send alerts for the cause again"},
     {.name = "merge-into",
      .value = "KEY",
@@ -682,17 +591,21 @@ static int run_group(struct cli *cli, char **args) {
 const struct command group_command = {
     .name = "group",
     .summary = "Show a cause group with a sample error, or update its state",
-    .usage = "KEY [--ack | --resolve | --open] [options]",
+    .usage = "KEY [--ack [--for DURATION] | --resolve | --open] [options]",
     .help =
         "A unique prefix of the key is sufficient. The state, owner and note are kept when the group\n"
         "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n\n"
-        "Use --ack while the cause's incident is open. Its further dead letters then send no page for a day, unless\n"
-        "their rate grows tenfold. Other errors and late messages still page. With --mute, the cause's dead letters\n"
-        "still count against the objectives, and so can page too.\n",
-    .examples = "  nixie group v3:0123\n"
-                "  nixie group v3:0123 --ack --owner ann --note 'waiting for the provider'\n"
-                "  nixie group v3:0123 --resolve --reason 'fixed in 1.4.3'\n"
-                "  nixie group v3:0123 --split-by payload.country\n",
+        "Use --ack for a bug that you will fix. Its page stays open, and it sends no further one unless its deaths\n"
+        "grow tenfold. That ends early when you resolve the cause, or redrive or discard its last letter. Without\n"
+        "--for, a cause that has no error is acknowledged only until 30 minutes pass without a death.\n\n"
+        "Use --mute for failures that you expect. They send no alerts, but still count against dead_share. In a\n"
+        "queue without the objective triage_seconds, they also count against finish_seconds.\n\n"
+        "Neither hides an outage: three late messages without a success still page.\n",
+    .examples =
+        "  nixie group v3:0123\n"
+        "  nixie group v3:0123 --ack --for 1w --owner ann --note 'waiting for the provider'\n"
+        "  nixie group v3:0123 --resolve --reason 'fixed in 1.4.3'\n"
+        "  nixie group v3:0123 --split-by payload.country\n",
     .args_min = 1,
     .args_max = 1,
     .options = options,

@@ -67,6 +67,8 @@ static const char *health_fix(const struct health *h) {
         [LATE_RUNNING] =
             "if the attempt hangs, restart its worker; if it is only long, raise the objective",
         [LATE_RETRYING] = "nixie groups --retrying shows the causes",
+        [LATE_POSTPONED] =
+            "check why the handler postpones it; if that is intended, raise the objective",
         [LATE_FAILING] = "nixie groups --retrying shows the causes",
         [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
     if (rule_misses_finish_time(h->rule))
@@ -83,6 +85,8 @@ static const char *health_fix(const struct health *h) {
         return h->schedules.newest.kind == SCHEDULE_LACKS_ZONE
                    ? "install or update tzdata on this server, and tzdata-legacy for older names"
                    : "fix the error that nixie show has, then redrive the letter or use nixie schedules --run";
+    if (h->rule == HEALTH_RULE_UNATTENDED)
+        return "redrive or discard the letters, or acknowledge or mute the cause that nixie groups shows";
     if (h->rule == HEALTH_RULE_DEAD_SHARE)
         return "fix the cause that nixie groups shows, and redrive or discard the letters";
     return "nixie groups --retrying shows the causes";

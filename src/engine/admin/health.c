@@ -6,6 +6,7 @@
 #include "engine/delivery/controller.h"
 #include "engine/delivery/guard.h"
 #include "engine/inspect/causes/failing.h"
+#include "engine/inspect/causes/retry_views.h"
 #include "engine/inspect/handlers.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
@@ -26,9 +27,17 @@ bool health_is_downtime_cause(const struct engine *e, const struct retry_cause *
 
 uint64_t health_retried_cause(const struct engine *e, const struct queue *q) {
     const struct retry_cause *top = NULL;
-    for (const struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, q, c));)
-        if (c->count > (top != NULL ? top->count : 0) && !health_is_downtime_cause(e, c))
+    bool is_top_muted = false;
+    for (const struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, q, c));) {
+        if (c->count == 0 || health_is_downtime_cause(e, c))
+            continue;
+        const bool is_muted =
+            q->effective.objectives.triage_ms != 0 && retrying_rules(e, c)->is_muted;
+        if (top == NULL || (is_muted != is_top_muted ? is_top_muted : c->count > top->count)) {
             top = c;
+            is_top_muted = is_muted;
+        }
+    }
     return top != NULL ? top->image.key : 0;
 }
 
@@ -117,6 +126,8 @@ struct health engine_health(const struct engine *e, int64_t now, struct span que
     h.cause = h.rule != HEALTH_RULE_NONE && h.rule == h.failure_rule ? failures.top_cause : 0;
     if (h.rule == HEALTH_RULE_SCHEDULE)
         h.cause = h.schedules.newest.cause;
+    if (h.rule == HEALTH_RULE_UNATTENDED)
+        h.cause = h.objectives.unattended.cause;
     return h;
 }
 
@@ -157,6 +168,7 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
         .misses_finish_time = facts.late_since != 0 || facts.drops.late_since != 0,
         .limit = facts.limit,
         .silent_ms = facts.silent_ms,
+        .misses_triage_time = facts.unattended.letters > 0,
         .misses_death_limit = facts.excess.failing_since != 0,
         .misses_success_time =
             facts.declared.success_ms != 0 && facts.silent_ms >= facts.declared.success_ms};

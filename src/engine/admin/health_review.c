@@ -3,6 +3,7 @@
 #include "engine/admin/health.h"
 #include "engine/admin/incidents.h"
 #include "engine/admin/lateness.h"
+#include "engine/admin/triage.h"
 #include "engine/admin/unseen_failures.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/held_back.h"
@@ -44,6 +45,7 @@ static void review_objectives(struct engine *e, struct queue *q, int64_t now,
                               struct time_budget *budget) {
     struct objective_state *state = &q->objective_state;
     held_back_review(q, now);
+    triage_end_acknowledgements(e, q, now);
     if (!has_objective_state(q))
         return;
     if (state->must_resume_acked)
@@ -55,7 +57,7 @@ static void review_objectives(struct engine *e, struct queue *q, int64_t now,
            incidents_count_active(&state->incidents, INCIDENT_DYING) == 0);
     state->late_since = facts.late_since;
     if (death_limit_is_share(facts.limit))
-        excess_advance(&state->excess, facts.limit.allowed, now);
+        excess_advance(&state->excess, facts.limit.allowed, q->retrying, now);
     else /* for release 0.8, and for a change to a share */
         state->excess = facts.excess;
     store_objective_state(e, q, budget);

@@ -1,6 +1,7 @@
 #include "engine/admin/lateness.h"
 
 #include "engine/admin/health.h"
+#include "engine/health.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/store/read.h"
@@ -14,8 +15,24 @@ static int64_t whole_second(int64_t at) {
     return due_second_of(at) * INT64_C(1000);
 }
 
+/* These two leave out the messages of muted and acknowledged causes. */
+static struct oldest_due oldest_late(const struct engine *e, const struct queue *q) {
+    const struct late_retries *retries = &q->objective_state.late_retries;
+    struct oldest_due due = queue_oldest_due(&e->st, q);
+    if (retries->has_excused)
+        due.at[DUE_RETRYING] = retries->oldest_at;
+    return due;
+}
+
 static struct oldest_due newest_late(const struct engine *e, const struct queue *q, int64_t until) {
-    return queue_newest_due(&e->st, q, until - until % 1000);
+    const struct late_retries *retries = &q->objective_state.late_retries;
+    struct oldest_due due = queue_newest_due(&e->st, q, until - until % 1000);
+    if (retries->has_excused)
+        due.at[DUE_RETRYING] = retries->oldest_at > until ? 0
+                               : retries->newest_late_at != 0 && retries->newest_late_at <= until
+                                   ? retries->newest_late_at
+                                   : retries->oldest_at;
+    return due;
 }
 
 static enum due_stage newest_stage(const struct oldest_due *due) {
@@ -94,9 +111,15 @@ int64_t lateness_newest_due_at(const struct engine *e, const struct queue *q, in
     return whole_second(newest.at[newest_stage(&newest)]);
 }
 
+static bool lacks_workers(const struct engine *e, const struct queue *q, int64_t now) {
+    return q->paused_at != 0 || (!queue_has_worker(q, now) &&
+                                 now - MAX(q->claimed_at, e->first_tick_at) >= HEALTH_STALL_MS);
+}
+
 void lateness_add_facts(struct engine *e, const struct queue *q, struct incident_facts *f) {
     f->drops = queue_drop_facts(q, f->objectives.finish_ms);
-    const struct oldest_due oldest = queue_oldest_due(&e->st, q);
+    f->lacks_workers = lacks_workers(e, q, f->now);
+    const struct oldest_due oldest = oldest_late(e, q);
     const int64_t age_ms = oldest_due_age_ms(&oldest, f->now),
                   until = f->now - f->objectives.finish_ms;
     f->oldest_due_at = age_ms > 0 ? whole_second(f->now - age_ms) : 0;
@@ -108,6 +131,9 @@ void lateness_add_facts(struct engine *e, const struct queue *q, struct incident
     f->is_newest_late_running =
         stage == DUE_RUNNING ||
         (stage == DUE_RETRYING && find_running(e, q, newest.at[stage], f->now).is_held);
+    const uint64_t cause = stage == DUE_RETRYING ? q->objective_state.late_retries.cause : 0;
+    if (cause != 0)
+        f->newest_late_error = error_id_of(cause, engine_cause_title(e, cause));
 }
 
 /* -- the reason -------------------------------------------------------------------------------- */
@@ -115,7 +141,7 @@ void lateness_add_facts(struct engine *e, const struct queue *q, struct incident
 /* Behind the messages of an earlier incident, the incident's newest stand in for its oldest. */
 static struct oldest_due due_times_of(const struct engine *e, const struct queue *q,
                                       const struct harm *harm) {
-    struct oldest_due due = queue_oldest_due(&e->st, q);
+    struct oldest_due due = oldest_late(e, q);
     const struct oldest_due newest = newest_late(e, q, harm->last_at);
     for (enum due_stage stage = DUE_READY; stage <= DUE_RETRYING; stage++)
         if (whole_second(due.at[stage]) < harm->first_at)
@@ -129,6 +155,19 @@ static bool began_in_downtime(const struct engine *e, const struct incident_view
     return v->incident->harm.first_at + v->declared.finish_ms < started_at &&
            (uint64_t)(v->incident->opened_at - started_at) < FIRST_REVIEW_MS &&
            now - started_at < HEALTH_WINDOW_MS;
+}
+
+/* Where pages belong to causes, the most frequent one may have its own page, or need none. */
+static uint64_t retried_cause(const struct engine *e, const struct queue *q,
+                              const struct objective_incident *incident) {
+    const struct late_retries *retries = &q->objective_state.late_retries;
+    if (q->effective.objectives.triage_ms == 0 && !retries->has_excused)
+        return health_retried_cause(e, q);
+    const struct retry_cause *own = retry_cause_by_key(&e->st, incident->first_error.cause);
+    if (own != NULL && own->count > 0)
+        return own->image.key;
+    return retries->cause != 0 || retries->is_postponed ? retries->cause
+                                                        : health_retried_cause(e, q);
 }
 
 uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
@@ -157,12 +196,12 @@ uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
     v->age_ms = age_ms;
     v->late_reason = health_late_reason(&f, stage);
     if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
-        v->cause = health_retried_cause(e, q);
+        v->cause = retried_cause(e, q, v->incident);
     if (v->late_reason != LATE_PAUSED && v->cause == 0 && began_in_downtime(e, v, now))
         v->late_reason = LATE_DOWNTIME;
     if (v->late_reason == LATE_RUNNING) {
         v->message_id = running.id;
         v->worker = running.worker;
     }
-    return stage == DUE_RETRYING ? health_retried_cause(e, q) : v->cause;
+    return stage == DUE_RETRYING ? retried_cause(e, q, v->incident) : v->cause;
 }

@@ -10,6 +10,7 @@
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
+#include "engine/store/cause_status.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/objective_notes.h"
 #include "engine/store/read.h"
@@ -211,7 +212,7 @@ void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool i
     /* The message is read only while republished retries are failing. */
     if (g->copy_failed_at != 0 && now - g->copy_failed_at < HEALTH_WINDOW_MS)
         failures += failures_of_copy(e, s, LIMIT_PAYLOAD_AT_ONCE);
-    objectives_note_success(q, now, s->is_resent);
+    objectives_note_success(e, q, now, s->is_resent);
     if (g->health.has_unproven_suspect) {
         const struct worker_identity worker = holder_identity(&e->st, s);
         evidence_note_worker_success(&g->health, &worker);
@@ -277,12 +278,11 @@ static void note_final(struct engine *e, struct queue *q, int64_t now, struct fi
 
 static struct death_note death_in(const struct engine *e, const struct queue *q,
                                   const struct group *cause, int64_t died_at) {
-    if (!objectives_limit_deaths(&q->effective.objectives))
+    if (!objectives_watch_deaths(&q->effective.objectives))
         return (struct death_note){0};
-    return (struct death_note){.error = group_error(&e->st, cause),
-                               .died_at = died_at,
-                               .leaves_no_letter = cause == NULL,
-                               .awaits_error = cause != NULL && group_awaits_errors(e, cause)};
+    struct death_note death = death_note_of(e, cause, died_at);
+    death.awaits_error = cause != NULL && group_awaits_errors(e, cause);
+    return death;
 }
 
 void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
@@ -333,12 +333,12 @@ void health_note_parked_letter(struct engine *e, struct queue *origin, const str
 }
 
 /* The consumer's queue is too uncertain to be blamed, but its successes show whether parking is rare. */
-static void lend_successes(struct guard *from, struct queue *to, int64_t now) {
+static void lend_successes(struct engine *e, struct guard *from, struct queue *to, int64_t now) {
     const uint64_t total = from->health.successes, count = total - MIN(from->lent_successes, total);
     from->lent_successes = total + 1; /* the acknowledgement of the parked message */
     evidence_note_other_successes(&to->guard->health, moment_of(to, now), count,
                                   evidence_counts(&from->health, now).succeeded);
-    objectives_note_other_successes(to, now, count);
+    objectives_note_other_successes(e, to, now, count);
 }
 
 void health_note_adopted(struct engine *e, struct queue *q, const struct publisher *publisher,
@@ -349,7 +349,7 @@ void health_note_adopted(struct engine *e, struct queue *q, const struct publish
         publisher->consumed_queue.n > 0 ? queue_by_name(&e->st, publisher->consumed_queue) : NULL;
     const bool knows_successes = consumed != NULL && consumed != q && consumed->guard != NULL;
     if (knows_successes)
-        lend_successes(consumed->guard, q, now);
+        lend_successes(e, consumed->guard, q, now);
     note_final(e, q, now,
                (struct final_failure){.failures = 1,
                                       .is_elsewhere = true,
@@ -369,6 +369,8 @@ void health_note_collected(struct engine *e, struct queue *q, const struct group
 void health_note_loss(struct engine *e, struct queue *q, int64_t now,
                       const struct acked_failure *failure) {
     guard_of(q)->lost_at = now;
-    const struct death_note death = {failure->error, .died_at = now, .leaves_no_letter = true};
+    const struct death_note death = {failure->error, .died_at = now, .leaves_no_letter = true,
+                                     .is_acknowledged = group_is_acknowledged(
+                                         &e->st, cause_primary(&e->st, failure->error.cause), now)};
     note_final(e, q, now, (struct final_failure){.failures = failure->failures, .death = death});
 }

@@ -1,5 +1,7 @@
 #include "engine/inspect/incident_letters.h"
 
+#include "engine/store/cause_status.h"
+
 #include <sys/param.h>
 
 enum { VISITS_MAX = 256 };
@@ -71,11 +73,17 @@ static uint64_t count_in_group(const struct engine_state *st, const struct group
 }
 
 /* A report, a mask, a merge or a failed redrive can give a letter another error. It then stays with the incidents of its time. With a
- * limit above 0, it cannot be told from a tolerated death. */
-static bool keeps_strays(const struct queue *q, const struct harm *harm) {
+ * limit above 0, it cannot be told from a tolerated death. The letters of a cause that was acknowledged by then belong to no incident. */
+static bool keeps_strays(const struct engine_state *st, const struct queue *q,
+                         const struct group *g, const struct harm *harm) {
     const bool lacks_successes = q->objective_state.incidents.lacks_successes;
-    return error_id_is_mixed(harm->error) ||
-           death_limit_of(&q->effective.objectives, lacks_successes).allowed == 0;
+    if (error_id_is_mixed(harm->error))
+        return true;
+    const struct group *cause = cause_primary(st, g->image.key);
+    const bool was_acknowledged =
+        cause->image.state_at <= harm->first_at && group_is_acknowledged(st, cause, harm->first_at);
+    return death_limit_of(&q->effective.objectives, lacks_successes).allowed == 0 &&
+           !was_acknowledged;
 }
 
 uint64_t incident_count_letters(const struct engine *e, const struct queue *q,
@@ -88,7 +96,7 @@ uint64_t incident_count_letters(const struct engine *e, const struct queue *q,
         if (g->count + g->open == 0 || !span_equal(group_owner(st, g), queue_name(q)))
             continue;
         const bool is_own = error_id_equal(group_error(st, g), harm->error);
-        if (is_own || keeps_strays(q, harm))
+        if (is_own || keeps_strays(st, q, g, harm))
             count += count_in_group(st, g, is_own ? NULL : s, harm);
         resent -= MIN(resent, g->open - g->in_flight);
     }
@@ -153,15 +161,45 @@ struct resent_outcomes incident_count_resent(const struct engine *e, const struc
 
 /* -- causes ------------------------------------------------------------------------------------ */
 
-int64_t incident_acknowledged_at(const struct engine *e, const struct queue *q,
-                                 struct error_id error) {
-    int64_t at = 0;
-    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));)
-        if (g->image.state == GROUP_ACKNOWLEDGED && g == cause_primary(&e->st, g->image.key) &&
-            span_equal(group_owner(&e->st, g), queue_name(q)) &&
-            error_id_equal(group_error(&e->st, g), error))
-            at = MAX(at, g->image.state_at);
-    return at;
+/* An incident about several errors has the causes that it has reported. */
+static bool has_cause(const struct engine_state *st, const struct queue *q,
+                      const struct objective_incident *incident, const struct group *g,
+                      int64_t attended_until, int64_t now) {
+    if (!error_id_is_mixed(incident->harm.error))
+        return error_id_equal(group_error(st, g), incident->harm.error);
+    const struct letter *first = group_first_letter_after(st, g, attended_until);
+    struct death_context context = {st, q};
+    const struct death_facts facts = death_facts_of(&context);
+    return first != NULL &&
+           incidents_find_report(&q->objective_state.incidents, &facts, group_error(st, g),
+                                 first->died_at, now) == incident;
+}
+
+static uint64_t count_unattended(const struct engine *e, const struct queue *q,
+                                 const struct objective_incident *incident, const struct group *g,
+                                 int64_t now) {
+    const struct engine_state *st = &e->st;
+    if (g->count + g->open == 0 || !group_is_triaged_by(st, g, q))
+        return 0;
+    const int64_t attended_until = cause_attended_until(st, cause_primary(st, g->image.key));
+    if (!has_cause(st, q, incident, g, attended_until, now) || !group_has_unattended_letters(st, g))
+        return 0;
+    return count_in_group(st, g, NULL,
+                          &(struct harm){.first_at = attended_until + 1, .last_at = INT64_MAX - 1});
+}
+
+struct unattended_letters incident_unattended_letters(const struct engine *e, const struct queue *q,
+                                                      const struct objective_incident *incident,
+                                                      int64_t now) {
+    struct unattended_letters found = {0};
+    uint64_t largest = 0;
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
+        const uint64_t count = count_unattended(e, q, incident, g, now);
+        found.count += count;
+        found.cause = count > largest ? g->image.key : found.cause;
+        largest = MAX(largest, count);
+    }
+    return found;
 }
 
 uint64_t incident_largest_cause(const struct engine *e, const struct queue *q,
@@ -174,7 +212,7 @@ uint64_t incident_largest_cause(const struct engine *e, const struct queue *q,
         if (g->count + g->open == 0 || !span_equal(group_owner(st, g), queue_name(q)))
             continue;
         const bool is_own = error_id_equal(group_error(st, g), harm->error);
-        if (!is_own && !keeps_strays(q, harm))
+        if (!is_own && !keeps_strays(st, q, g, harm))
             continue;
         const uint64_t count =
             count_in_group(st, g, is_own ? NULL : &q->objective_state.incidents, harm);

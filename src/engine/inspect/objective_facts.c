@@ -39,7 +39,8 @@ struct death_excess queue_excess(const struct queue *q, int64_t now) {
     if (!death_limit_is_share(limit))
         return open;
     struct death_excess running = q->objective_state.excess;
-    excess_advance(&running, limit.allowed, now);
+    excess_advance(&running, limit.allowed, q->retrying, now);
+    running.amount = MAX(running.amount, 0);
     if (running.failing_since != 0 || open.failing_since == 0)
         return running;
     open.amount = running.amount;
@@ -61,12 +62,31 @@ struct drop_facts queue_drop_facts(const struct queue *q, int64_t finish_ms) {
     return drop_facts_of(&q->objective_state.drops, queue_drop_counts(q), finish_ms);
 }
 
+static struct unattended_facts unattended_facts_of(const struct incident_state *s) {
+    struct unattended_facts f = {0};
+    uint64_t largest = 0;
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        if (x->kind != INCIDENT_UNATTENDED || x->letters == 0)
+            continue;
+        f.since = f.letters == 0 ? x->opened_at : f.since;
+        f.letters += x->letters;
+        f.cause = x->letters > largest ? x->harm.error.cause : f.cause;
+        largest = MAX(largest, x->letters);
+    }
+    return f;
+}
+
 struct objective_facts objective_facts_of(const struct engine *e, const struct queue *q,
                                           int64_t now) {
     const struct incident_state *incidents = &q->objective_state.incidents;
-    struct objective_facts f = {.declared = queue_objectives(e, q)};
+    struct objective_facts f = {.declared = queue_objectives(e, q),
+                                .unattended = unattended_facts_of(incidents)};
     if (f.declared.finish_ms != 0) {
-        const struct oldest_due oldest = queue_oldest_due(&e->st, q);
+        const struct late_retries *retries = &q->objective_state.late_retries;
+        struct oldest_due oldest = queue_oldest_due(&e->st, q);
+        if (retries->has_excused && oldest.at[DUE_RETRYING] != 0)
+            oldest.at[DUE_RETRYING] = retries->oldest_unmuted_at;
+        f.is_postponed = retries->is_postponed;
         f.age_ms = oldest_due_age_ms(&oldest, now);
         f.stage = oldest_due_stage(&oldest, now);
         f.late_since =

@@ -42,13 +42,32 @@ static bool is_postponement(const struct queue *q, const struct record_state *r)
     return retry->kinds == 0 || delay_ms > retry->max_ms;
 }
 
+/* Short postponements while nothing succeeds could otherwise go on forever. The due time has been rounded up to its second. */
+static bool restarts_clock(const struct queue *q, const struct record_state *r, int64_t due_at) {
+    return is_postponement(q, r) &&
+           (r->image.next_at - r->image.updated_at >= q->effective.objectives.finish_ms ||
+            q->succeeded_at > due_at - 1000);
+}
+
 int64_t slot_due_at_after(const struct engine_state *st, const struct slot *s,
                           const struct record_state *change) {
     const enum event event = change->event.event;
+    const int64_t due_at = slot_due_at(st, s);
     if (event == EVENT_REPLAYED || event == EVENT_REDRIVEN ||
-        is_postponement(queue_at(st, s->queue), change))
+        restarts_clock(queue_at(st, s->queue), change, due_at))
         return 0;
-    return slot_due_at(st, s);
+    return due_at;
+}
+
+bool slot_is_postponed(const struct engine_state *st, const struct slot *s) {
+    const struct extra *x = slot_extra(st, s);
+    if (s->deliveries == 0 || x->is_retry || x->retry_count > 0 || x->error != 0 || s->is_resent)
+        return false;
+    if (s->state == STATE_PROCESSING)
+        return s->untried >= HEALTH_SEVERAL;
+    return slot_set(s) == SET_WAITING
+               ? x->due_second < due_second_of(x->next_at)
+               : s->stays && x->due_second < due_second_of((int64_t)s->updated_at);
 }
 
 void slot_set_due_at(struct engine_state *st, struct slot *s, int64_t kept_at) {
@@ -136,7 +155,7 @@ static enum due_stage stage_of(const struct engine_state *st, const struct slot 
                                const struct extra *x) {
     if (s->held)
         return DUE_BLOCKED;
-    if (x->is_retry || x->retry_count > 0 || x->error != 0)
+    if (x->is_retry || x->retry_count > 0 || x->error != 0 || slot_is_postponed(st, s))
         return DUE_RETRYING;
     if (s->deliveries > 1 && tries_of(st, s) >= HEALTH_SEVERAL) /* a requeue leaves no error */
         return DUE_RETRYING;

@@ -1,8 +1,8 @@
 /* The time since which each unfinished message has been due, and the earliest in each queue (src/health/README.md#due-times). Derived
  * from the records, and not part of the checksum. Part of state.h.
  *
- * D1 A message becomes due when it arrives in a queue, or when its delay ends. A postponement and a redrive set a new time; claims,
- *    retries and returns keep it.
+ * D1 A message becomes due when it arrives in a queue, or when its delay ends. A redrive sets a new time. So does a postponement,
+ *    unless it is shorter than `finish_ms` and no message has succeeded since. Claims, retries and returns keep it.
  * D2 A message without an `extra` has not changed since it became due.
  * D3 The ready messages of LANE_NEW are ordered by their arrival, so they need no index, unless they have been letters. Every other
  *    due message is counted in its queue's tree for its stage, which has one node for each second. */
@@ -35,6 +35,8 @@ int64_t slot_due_at(const struct engine_state *st, const struct slot *s);
 /* The time that the message keeps through this change, or 0 if it gets a new one. Call it before the change. */
 int64_t slot_due_at_after(const struct engine_state *st, const struct slot *s,
                           const struct record_state *change);
+/* True if it has not failed, and has kept its due time through postponements. Its stage is then DUE_RETRYING. */
+bool slot_is_postponed(const struct engine_state *st, const struct slot *s);
 /* Call it for a detached slot that has just received its image. `kept_at` is 0 for a new time. */
 void slot_set_due_at(struct engine_state *st, struct slot *s, int64_t kept_at);
 

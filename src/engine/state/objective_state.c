@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { MINUTE_MS = 60 * 1000 };
 
@@ -22,6 +23,11 @@ enum { MINUTE_MS = 60 * 1000 };
         FIELD(type, harm.last_at), FIELD(type, harm.harmed_at), FIELD(type, harm.deaths),          \
         FIELD(type, harm.lost)
 
+#define HISTORY_FIELDS(type)                                                                       \
+    {"history.minutes", offsetof(struct type, history.minutes), sizeof(uint32_t),                  \
+     SURGE_HISTORY_MINUTES, sizeof(uint32_t)},                                                     \
+        FIELD(type, history.count), FIELD(type, history.peak)
+
 static const struct stored_field STATE_FIELDS[] = {
     FIELD(incident_state, last_id),
     FIELD(incident_state, minute_end),
@@ -32,6 +38,8 @@ static const struct stored_field STATE_FIELDS[] = {
     FIELD(incident_state, unreported_counts.died),
     FIELD(incident_state, succeeded_at),
     FIELD(incident_state, silent_from),
+    FIELD(incident_state, triage_from),
+    FIELD(incident_state, failed_at),
     FIELD(incident_state, lacks_successes),
     {0},
 };
@@ -41,6 +49,8 @@ static const struct stored_field INCIDENT_FIELDS[] = {
     FIELD(objective_incident, page),
     FIELD(objective_incident, last_id),
     FIELD(objective_incident, kind),
+    FIELD(objective_incident, first_kind),
+    FIELD(objective_incident, is_taken),
     FIELD(objective_incident, is_active),
     FIELD(objective_incident, has_removal),
     FIELD(objective_incident, is_only_running),
@@ -52,11 +62,13 @@ static const struct stored_field INCIDENT_FIELDS[] = {
     FIELD(objective_incident, schedule),
     FIELD(objective_incident, first_error.cause),
     FIELD(objective_incident, first_error.title_hash),
-    FIELD(objective_incident, acknowledged_at),
-    {"history.minutes", offsetof(struct objective_incident, history.minutes), sizeof(uint32_t),
-     SURGE_HISTORY_MINUTES, sizeof(uint32_t)},
-    FIELD(objective_incident, history.count),
-    FIELD(objective_incident, history.peak),
+    HISTORY_FIELDS(objective_incident),
+    {0},
+};
+
+static const struct stored_field KNOWN_FIELDS[] = {
+    HARM_FIELDS(known_deaths),
+    HISTORY_FIELDS(known_deaths),
     {0},
 };
 
@@ -77,6 +89,7 @@ static const struct stored_field AWAITED_FIELDS[] = {
 static const struct stored_field PENDING_FIELDS[] = {
     HARM_FIELDS(pending_deaths),
     FIELD(pending_deaths, judge_at),
+    FIELD(pending_deaths, is_known),
     {0},
 };
 
@@ -109,7 +122,8 @@ void objective_state_release(struct objective_state *state) {
 /* Counts that leave no excess are not worth a record. */
 static struct death_excess excess_to_store(const struct queue *q) {
     const struct death_excess *x = &q->objective_state.excess;
-    if (x->amount == 0 && excess_projected(x, q->effective.objectives.dead_share) == 0)
+    if (x->amount <= 0 && excess_credit_to_store(x->amount) == 0 &&
+        excess_projected(x, q->effective.objectives.dead_share) == 0)
         return (struct death_excess){0};
     return *x;
 }
@@ -127,7 +141,8 @@ uint64_t objective_state_digest(const struct queue *q) {
         death_limit_is_share(death_limit_of(o, state->incidents.lacks_successes));
     const uint64_t parts[] = {(uint64_t)state->late_since,
                               (uint64_t)x.failing_since,
-                              has_share ? (uint64_t)x.amount : 0,
+                              has_share ? (uint64_t)MAX(x.amount, 0) : 0,
+                              has_share ? excess_credit_to_store(x.amount) : 0,
                               has_share ? (uint64_t)excess_projected(&x, o->dead_share) : 0,
                               incidents_digest(&state->incidents, o),
                               (uint64_t)state->drops.since / MINUTE_MS,
@@ -155,6 +170,20 @@ static void write_list(struct json_writer *w, const char *name, const struct sto
     json_end(w, ']');
 }
 
+/* Release 0.10 does not know the kind INCIDENT_UNATTENDED, so those incidents have their own list. */
+static void write_open(const struct incident_state *s, bool are_unattended, struct json_writer *w) {
+    json_name(w, are_unattended ? "unattended" : "open");
+    json_begin(w, '[');
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        if ((x->kind == INCIDENT_UNATTENDED) != are_unattended)
+            continue;
+        json_begin(w, '{');
+        stored_fields_write(INCIDENT_FIELDS, x, w);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+}
+
 static void write_incidents(const struct objective_state *state, struct json_writer *w) {
     struct incident_state s = state->incidents;
     /* The further successes of this minute are not stored, and a crash must not make a queue silent too early. */
@@ -163,7 +192,10 @@ static void write_incidents(const struct objective_state *state, struct json_wri
     json_name(w, "incidents");
     json_begin(w, '{');
     stored_fields_write(STATE_FIELDS, &s, w);
-    write_list(w, "open", INCIDENT_FIELDS, s.open, s.open_count, sizeof *s.open);
+    write_open(&s, false, w);
+    write_open(&s, true, w);
+    if (s.known_count > 0)
+        write_list(w, "known", KNOWN_FIELDS, s.known, s.known_count, sizeof *s.known);
     write_list(w, "pending", PENDING_FIELDS, s.pending, s.pending_count, sizeof *s.pending);
     if (s.resent_count > 0)
         write_list(w, "resent", RESENT_FIELDS, s.resent, s.resent_count, sizeof *s.resent);
@@ -192,7 +224,9 @@ void objective_state_write(const struct queue *q, struct record_queue *r, struct
         json_name(&w, OBJECTIVE_STATE_MEMBER);
         json_begin(&w, '{');
         member_put_number(&w, "late_since", (uint64_t)q->objective_state.late_since);
-        member_put_number(&w, "excess", (uint64_t)x.amount);
+        member_put_number(&w, "excess", (uint64_t)MAX(x.amount, 0));
+        if (x.amount < 0)
+            member_put_number(&w, "credit", (uint64_t)-x.amount);
         member_put_number(&w, "failing_since", (uint64_t)x.failing_since);
         member_put_number(&w, "began_at", (uint64_t)x.began_at);
         member_put_number(&w, "finished", x.total.finished);
@@ -236,10 +270,29 @@ static void *read_list(const struct json *list, const struct stored_field *field
     return items;
 }
 
+static int compare_ids(const void *a, const void *b) {
+    const struct objective_incident *first = a, *second = b;
+    return (first->id > second->id) - (first->id < second->id);
+}
+
+static void read_open(const struct json *v, struct incident_state *s) {
+    const struct json *unattended = member_array(v, "unattended");
+    s->open = read_list(member_array(v, "open"), INCIDENT_FIELDS, sizeof *s->open, &s->open_count);
+    if (json_count(unattended) == 0)
+        return;
+    s->open = mem_grow(s->open, (s->open_count + json_count(unattended)) * sizeof *s->open);
+    for (size_t i = 0; i < json_count(unattended); i++) {
+        s->open[s->open_count] = (struct objective_incident){0};
+        stored_fields_read(INCIDENT_FIELDS, json_at(unattended, i), &s->open[s->open_count++]);
+    }
+    qsort(s->open, s->open_count, sizeof *s->open, compare_ids);
+}
+
 static void read_incidents(const struct json *v, struct objective_state *state) {
     struct incident_state *s = &state->incidents;
     stored_fields_read(STATE_FIELDS, v, s);
-    s->open = read_list(member_array(v, "open"), INCIDENT_FIELDS, sizeof *s->open, &s->open_count);
+    read_open(v, s);
+    s->known = read_list(member_array(v, "known"), KNOWN_FIELDS, sizeof *s->known, &s->known_count);
     s->pending = read_list(member_array(v, "pending"), PENDING_FIELDS, sizeof *s->pending,
                            &s->pending_count);
     s->resent =
@@ -254,16 +307,16 @@ static void read_incidents(const struct json *v, struct objective_state *state) 
 
 static void read_state(const struct json *v, struct objective_state *state) {
     state->late_since = member_integer(v, "late_since", 0);
-    state->excess =
-        (struct death_excess){.amount = member_integer(v, "excess", 0),
-                              .failing_since = member_integer(v, "failing_since", 0),
-                              .began_at = member_integer(v, "began_at", 0),
-                              .total.finished = (uint64_t)member_integer(v, "finished", 0),
-                              .total.died = (uint64_t)member_integer(v, "died", 0),
-                              .minute_end = member_integer(v, "minute_end", 0),
-                              .minute.finished = (uint64_t)member_integer(v, "minute_finished", 0),
-                              .minute.died = (uint64_t)member_integer(v, "minute_died", 0),
-                              .died_at = member_integer(v, "died_at", 0)};
+    state->excess = (struct death_excess){
+        .amount = member_integer(v, "excess", 0) - member_integer(v, "credit", 0),
+        .failing_since = member_integer(v, "failing_since", 0),
+        .began_at = member_integer(v, "began_at", 0),
+        .total.finished = (uint64_t)member_integer(v, "finished", 0),
+        .total.died = (uint64_t)member_integer(v, "died", 0),
+        .minute_end = member_integer(v, "minute_end", 0),
+        .minute.finished = (uint64_t)member_integer(v, "minute_finished", 0),
+        .minute.died = (uint64_t)member_integer(v, "minute_died", 0),
+        .died_at = member_integer(v, "died_at", 0)};
     state->is_from_0_8 = v != NULL && json_get(v, "incidents") == NULL;
     read_incidents(json_get(v, "incidents"), state);
     state->hold.last_at = member_integer(v, "held_back_until", 0);
@@ -292,7 +345,10 @@ void queue_compile_objectives(struct engine_state *st, struct queue *q) {
         q->guard != NULL)
         evidence_declare_dead_share(&q->guard->health);
     /* An objective may have been removed, or may count from now. */
-    if (q->objective_state.digest != 0 || q->effective.objectives.success_ms != 0)
+    q->objective_state.triage_at = 0;
+    q->objective_state.incidents.must_count_letters = true;
+    if (q->objective_state.digest != 0 || q->effective.objectives.success_ms != 0 ||
+        (q->effective.objectives.triage_ms != 0 && q->first_group != 0))
         queue_note_health(st, q);
 }
 

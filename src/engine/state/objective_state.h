@@ -12,6 +12,7 @@ struct queue;
 
 #define OBJECTIVE_STATE_MEMBER "objectives"
 #define STORED_ACKED_FAILURES_MAX 32
+#define TRIAGE_INTERVAL_MS 60000 /* between the searches for overdue causes */
 
 /* A message with a reported error that was acknowledged, and whose retry may still be published (delivery/reports/acked_failures.h). */
 struct acked_failure {
@@ -29,6 +30,18 @@ struct hold {
     int64_t last_at;
 };
 
+/* The messages of the stage DUE_RETRYING, by what is known about their causes (admin/late_retries.h). Zeros unless one of them is halfway
+ * to being late. */
+struct late_retries {
+    int64_t checked_at;
+    /* Some have a muted or acknowledged cause, and open no incident. The due times then replace those of the stage; 0 = none. */
+    bool has_excused;
+    int64_t oldest_unmuted_at, oldest_at, newest_late_at;
+    /* Of the newest late one that is not excused: */
+    uint64_t cause; /* the key, or 0 */
+    bool is_postponed;
+};
+
 /* Zeros while the queue meets its objectives with no excess. Higher layers count in it between the records. */
 struct objective_state {
     struct death_excess excess;
@@ -40,6 +53,9 @@ struct objective_state {
     uint32_t acked_count;
     bool must_resume_acked; /* they come from a record */
     bool is_from_0_8;       /* its record has an excess, but no incidents */
+    /* Not stored: */
+    struct late_retries late_retries;
+    int64_t triage_at; /* the next search for overdue causes */
     /* Of the stored state: */
     uint64_t text_hash, digest;
 };

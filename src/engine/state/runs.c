@@ -58,10 +58,12 @@ static void extend(struct engine_state *st, uint32_t i, const struct record_run 
 void apply_run(struct engine_state *st, const struct record_run *r, uint64_t position) {
     struct queue *q = queue_of_record(st, r->queue);
     size_t n = r->ids.n / RUN_ID_BYTES;
-    if (r->event == EVENT_CLAIMED)
+    if (r->event == EVENT_CLAIMED) {
         q->deliveries += n;
-    else if (r->event == EVENT_SUCCEEDED)
+    } else if (r->event == EVENT_SUCCEEDED) {
         q->ledger.succeeded += n;
+        q->succeeded_at = r->at;
+    }
     if (r->event == EVENT_SUCCEEDED && st->scheduled_runs.count > 0)
         schedules_follow_successes(st, r);
     for (size_t k = 0; k < n; k++) {

@@ -195,6 +195,7 @@ static void count_event(const struct engine_state *st, struct queue *q,
             break;
         }
         q->ledger.succeeded++;
+        q->succeeded_at = r->event.at;
         q->redriven_succeeded += was_redriven;
         break;
     case EVENT_REPLAYED:

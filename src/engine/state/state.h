@@ -240,6 +240,9 @@ struct version_use {
     uint32_t messages; /* in any state */
 };
 
+/* How the latest letter has left a cause (store/cause_status.h). */
+enum letter_departure { DEPARTURE_UNKNOWN, DEPARTURE_BY_PERSON, DEPARTURE_AUTOMATIC };
+
 /* A cause group. Without an image (while the log is read) its position is 0. */
 struct group {
     uint32_t place, number;
@@ -249,6 +252,7 @@ struct group {
     uint64_t count, open, discarded, spares;
     uint64_t in_flight;   /* part of open: held by a consumer of the dead-letter queue */
     uint64_t emptied_seq; /* next_dead_seq when it last became empty; not in a checkpoint */
+    enum letter_departure last_departure; /* of a primary group; not durable */
     uint32_t count_by[REASON_COUNT];
     struct version_use *version_uses; /* by version id */
     size_t version_use_count;
@@ -354,6 +358,7 @@ struct queue {
     uint64_t deliveries, failures, alone_claims;
     uint64_t deaths_by[REASON_COUNT], muted_deaths; /* muted_deaths is not durable */
     uint64_t redriven, redriven_succeeded, redriven_died;
+    int64_t succeeded_at; /* 0 if compaction or a checkpoint has replaced that record */
 
     /* declaration.c */
     struct queue_amqp *amqp; /* private */
@@ -449,6 +454,9 @@ struct queue {
     /* -- The rest is not durable, and belongs to higher layers. */
     /* store/transition.c */
     int64_t retained_after; /* the latest change to a removed succeeded or archived message, or 0 */
+
+    /* store/cause_status.c: a person may have removed the last letter of an acknowledged cause */
+    bool must_review_acknowledgements;
 
     /* inspect/routing/route.c */
     uint32_t routed; /* the routing that found it last */

@@ -1,8 +1,11 @@
 #include "engine/store/objective_notes.h"
 
+#include "engine/store/cause_status.h"
 #include "engine/store/read.h"
 #include "engine/store/source_records.h"
 #include "model/policy/policy_removal.h"
+
+#include <sys/param.h>
 
 static struct death_limit limit_of(const struct queue *q) {
     return death_limit_of(&q->effective.objectives, q->objective_state.incidents.lacks_successes);
@@ -10,39 +13,72 @@ static struct death_limit limit_of(const struct queue *q) {
 
 /* -- outcomes ---------------------------------------------------------------------------------- */
 
-void objectives_note_success(struct queue *q, int64_t now, bool is_resent) {
-    const struct objectives *o = &q->effective.objectives;
+static void add_successes(const struct engine *e, struct queue *q, int64_t now, uint64_t count) {
+    struct objective_state *state = &q->objective_state;
+    if (incidents_must_advance(&state->incidents, now)) {
+        struct death_context context = {&e->st, q};
+        const struct death_facts facts = death_facts_of(&context);
+        incidents_advance(&state->incidents, &facts, now);
+    }
+    incidents_note_successes(&state->incidents, now, count);
+}
+
+static void add_to_excess(struct queue *q, int64_t now, uint64_t finished, bool is_death) {
+    excess_advance(&q->objective_state.excess, q->effective.objectives.dead_share, q->retrying,
+                   now);
+    excess_note_finish(&q->objective_state.excess, now, finished, is_death);
+}
+
+static void add_death(const struct engine *e, struct queue *q, int64_t now,
+                      const struct death_note *death) {
+    struct death_context context = {&e->st, q};
+    const struct death_facts facts = death_facts_of(&context);
+    incidents_note_death(&q->objective_state.incidents, &facts, now, death);
+}
+
+struct death_note death_note_of(const struct engine *e, const struct group *cause,
+                                int64_t died_at) {
+    return (struct death_note){.error = group_error(&e->st, cause),
+                               .died_at = died_at,
+                               .leaves_no_letter = cause == NULL,
+                               .is_placeholder = cause == NULL || cause_lacks_error(&cause->image),
+                               .is_acknowledged = group_is_acknowledged(&e->st, cause, died_at)};
+}
+
+void objectives_note_success(struct engine *e, struct queue *q, int64_t now, bool is_resent) {
     if (!is_resent)
         finish_window_add(&q->guard->finishes, now, false);
-    if (!objectives_are_set(o))
+    if (!objectives_are_set(&q->effective.objectives))
         return;
-    incidents_note_successes(&q->objective_state.incidents, o, now, !is_resent);
+    /* Among many redriven letters, a few die of the queue's usual causes. Those are new deaths, and need the others beside them. */
+    add_successes(e, q, now, !is_resent || q->effective.objectives.triage_ms != 0);
     q->objective_state.drops = (struct drop_streak){0};
-    if (!is_resent && o->dead_share > 0 && !q->objective_state.incidents.lacks_successes)
-        excess_note_finish(&q->objective_state.excess, o->dead_share, now, false);
+    if (!is_resent && q->effective.objectives.dead_share > 0 &&
+        !q->objective_state.incidents.lacks_successes)
+        add_to_excess(q, now, 1, false);
 }
 
 void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool lacks_successes,
                            const struct death_note *death) {
     const struct objectives *o = &q->effective.objectives;
     finish_window_add(&q->guard->finishes, now, true);
-    if (objectives_limit_deaths(o) || q->schedules != NULL)
+    if (objectives_watch_deaths(o) || q->schedules != NULL)
         queue_note_health(&e->st, q);
+    if (MIN(o->triage_ms, o->finish_ms != 0 ? o->finish_ms : o->triage_ms) < TRIAGE_INTERVAL_MS)
+        q->objective_state.triage_at = 0;
     q->objective_state.incidents.lacks_successes = lacks_successes;
-    incidents_note_death(&q->objective_state.incidents, o, now, death);
+    add_death(e, q, now, death);
     if (death_limit_is_share(limit_of(q)))
-        excess_note_finish(&q->objective_state.excess, o->dead_share, now, true);
+        add_to_excess(q, now, 1, true);
 }
 
-void objectives_note_other_successes(struct queue *q, int64_t now, uint64_t count) {
-    const struct objectives *o = &q->effective.objectives;
-    if (!objectives_limit_deaths(o) || count == 0)
+void objectives_note_other_successes(struct engine *e, struct queue *q, int64_t now,
+                                     uint64_t count) {
+    if (!objectives_watch_deaths(&q->effective.objectives) || count == 0)
         return;
-    incidents_note_successes(&q->objective_state.incidents, o, now, count);
-    if (o->dead_share == 0)
-        return;
-    excess_advance(&q->objective_state.excess, o->dead_share, now);
-    q->objective_state.excess.minute.finished += count;
+    add_successes(e, q, now, count);
+    if (q->effective.objectives.dead_share > 0)
+        add_to_excess(q, now, count, false);
 }
 
 /* -- letters ----------------------------------------------------------------------------------- */
@@ -80,8 +116,8 @@ static void note_dead_again(struct engine *e, const struct group *cause,
     struct queue *q = note_owner(e, cause);
     if (q == NULL || extend_incidents(e, cause, before, died_at))
         return;
-    const struct death_note death = {group_error(&e->st, cause), .died_at = died_at};
-    incidents_note_death(&q->objective_state.incidents, &q->effective.objectives, now, &death);
+    const struct death_note death = death_note_of(e, cause, died_at);
+    add_death(e, q, now, &death);
 }
 
 /* Only with a limit of 0 does a letter stay in its incident whatever its new error. */
@@ -99,9 +135,11 @@ void objectives_note_repeat(struct engine *e, const struct slot *s, const struct
 void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
                                 int64_t died_at) {
     struct queue *q = note_owner(e, to);
-    if (q != NULL)
-        incidents_note_late_error(&q->objective_state.incidents, died_at, from,
-                                  group_error(&e->st, to));
+    if (q == NULL)
+        return;
+    const struct death_note death = death_note_of(e, to, died_at);
+    incidents_note_late_error(&q->objective_state.incidents, &q->effective.objectives, from,
+                              &death);
 }
 
 /* One copy stands for a failure, and an edited copy for its original. */
@@ -229,11 +267,18 @@ static void note_new_time_of_death(struct engine *e, const struct letter *before
 
 void objectives_note_change(struct engine *e, const struct record_state *r) {
     const enum event event = r->event.event;
-    if (!e->st.has_had_objectives || (!r->image.has_letter && event != EVENT_DISCARDED))
+    if (!r->image.has_letter && event != EVENT_DISCARDED)
         return;
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->id));
     const struct letter *l = slot_letter(&e->st, s);
     const bool is_by_policy = span_equal_str(r->event.worker, POLICY_DISCARD_ACTOR);
+    if (event == EVENT_DISCARDED || event == EVENT_SUCCEEDED) {
+        const bool is_by_person =
+            event == EVENT_DISCARDED ? !is_by_policy : s->is_resent || r->image.letter.is_outbound;
+        cause_note_departure(e, s, is_by_person ? DEPARTURE_BY_PERSON : DEPARTURE_AUTOMATIC);
+    }
+    if (!e->st.has_had_objectives)
+        return;
     const bool is_unverified = lacks_proof(r);
     if ((event == EVENT_DISCARDED && !is_by_policy) || is_successful_redrive(s, r))
         note_resolved(e, s);
@@ -252,11 +297,14 @@ void objectives_note_change(struct engine *e, const struct record_state *r) {
 }
 
 void objectives_note_message(struct engine *e, const struct record_message *r) {
-    if (!e->st.has_had_objectives || (r->how != MESSAGE_MOVED && r->how != MESSAGE_COPIED) ||
+    if ((r->how != MESSAGE_MOVED && r->how != MESSAGE_COPIED) ||
         image_phase(&r->image) != PHASE_RESENT || r->image.letter.group != 0)
         return;
     const uint32_t i = slot_find(&e->st, r->how == MESSAGE_COPIED ? r->parent_id : r->id);
-    const struct letter *l = i != 0 ? slot_letter(&e->st, slot_at(&e->st, i)) : NULL;
+    if (i == 0)
+        return;
+    cause_note_departure(e, slot_at(&e->st, i), DEPARTURE_BY_PERSON);
+    const struct letter *l = slot_letter(&e->st, slot_at(&e->st, i));
     struct queue *q = note_owner(e, cause_of(e, l));
     if (q == NULL || q->number == r->queue)
         return;
@@ -271,18 +319,22 @@ void objectives_note_message(struct engine *e, const struct record_message *r) {
 
 void objectives_note_cause_state(struct engine *e, const struct group *cause) {
     struct queue *q = note_owner(e, cause);
-    if (q != NULL)
-        q->objective_state.incidents.must_count_letters = true;
+    if (q == NULL)
+        return;
+    q->objective_state.incidents.must_count_letters = true;
+    q->objective_state.triage_at = q->objective_state.late_retries.checked_at = 0;
 }
 
 void objectives_note_removal(struct engine *e, const struct record_gone *r) {
-    if (!e->st.has_had_objectives || r->cause == GONE_KEPT_LONG_ENOUGH ||
-        r->cause == GONE_DISCARDED)
+    if (r->cause == GONE_KEPT_LONG_ENOUGH || r->cause == GONE_DISCARDED)
         return;
     const bool is_by_operator =
         r->cause == GONE_PURGED || r->cause == GONE_CLEARED || r->cause == GONE_QUEUE_DELETED;
     for (uint32_t i = 0; i < r->count; i++) {
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->ids[i]));
+        cause_note_departure(e, s, is_by_operator ? DEPARTURE_BY_PERSON : DEPARTURE_AUTOMATIC);
+        if (!e->st.has_had_objectives)
+            continue;
         if (is_by_operator)
             note_resolved(e, s);
         else

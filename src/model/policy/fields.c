@@ -123,6 +123,9 @@ const struct policy_field objective_fields[] = {
     {"dead_per_hour", POLICY_NUMBER, EXTENSION, 0, DEAD_PER_HOUR_MAX, .format = 9,
      EFFECTIVE(objectives.dead_per_hour), INHERITED, .bit = OBJECTIVE_DEAD_PER_HOUR,
      HELP(OBJECTIVES, "deaths allowed per hour where no share applies, or off")},
+    {"triage_seconds", POLICY_INTEGER, EXTENSION, 1, FINISH_SECONDS_MAX, .scale = 1000, .format = 11,
+     EFFECTIVE(objectives.triage_ms), INHERITED, .bit = OBJECTIVE_TRIAGE,
+     HELP(OBJECTIVES, "time for which a dead letter may be unattended, or off")},
     {0},
 };
 

@@ -14,7 +14,7 @@ void objectives_check(const struct json *value, struct field_errors *errors) {
     if (!json_is(value, JSON_OBJECT)) {
         field_error_add(
             errors, "", "objectives", "wrong_type",
-            "must be an object with finish_seconds, success_seconds, dead_share or dead_per_hour");
+            "must be an object with finish_seconds, success_seconds, triage_seconds, dead_share or dead_per_hour");
         return;
     }
     const struct fields in = {

@@ -13,11 +13,12 @@ enum objective {
     OBJECTIVE_SUCCESS = 2,
     OBJECTIVE_DEAD_SHARE = 4,
     OBJECTIVE_DEAD_PER_HOUR = 8,
+    OBJECTIVE_TRIAGE = 16,
 };
 
 /* Zeros declare nothing. */
 struct objectives {
-    int64_t finish_ms, success_ms; /* 0 = none */
+    int64_t finish_ms, success_ms, triage_ms; /* 0 = none */
     double dead_share, dead_per_hour;
     bool has_dead_share, has_dead_per_hour;
     uint8_t declined,
@@ -30,14 +31,19 @@ static inline bool objectives_limit_deaths(const struct objectives *o) {
     return o->has_dead_share || o->has_dead_per_hour;
 }
 
+static inline bool objectives_watch_deaths(const struct objectives *o) {
+    return o->triage_ms != 0 || objectives_limit_deaths(o);
+}
+
 static inline bool objectives_are_set(const struct objectives *o) {
-    return o->finish_ms != 0 || o->success_ms != 0 || objectives_limit_deaths(o);
+    return o->finish_ms != 0 || o->success_ms != 0 || objectives_watch_deaths(o);
 }
 
 /* The bits of those that are set. */
 static inline unsigned objectives_set(const struct objectives *o) {
     return (o->finish_ms != 0 ? OBJECTIVE_FINISH : 0U) |
            (o->success_ms != 0 ? OBJECTIVE_SUCCESS : 0U) |
+           (o->triage_ms != 0 ? OBJECTIVE_TRIAGE : 0U) |
            (o->has_dead_share ? OBJECTIVE_DEAD_SHARE : 0U) |
            (o->has_dead_per_hour ? OBJECTIVE_DEAD_PER_HOUR : 0U);
 }

@@ -197,3 +197,18 @@ def test_a_page_names_the_handler_but_not_the_value_of_a_split(start, broker, en
     [page] = bodies(endpoint)
     title = "[header.customer=<s>] [header.handler_poisoned=billing] no rate"
     assert page["summary"].startswith(title) and page["causes"][0]["title"] == title
+
+
+def test_an_old_backlog_is_unattended_from_its_collection_and_pages_once(start, broker, endpoint):
+    death = {"queue": "orders", "reason": "rejected", "count": 1, "time": datetime.datetime.strptime(at(-3 * 86400), FORM), "exchange": "",
+             "routing-keys": ["orders"]}
+    park(broker, 20, {"x-death": [death]})
+    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
+                          "--objectives-default", '{"finish_seconds": 3600, "dead_share": 0.05, "triage_seconds": 86400}'))
+    add_source(line, broker).letters(20)
+    line.wait(60, 86400 - 120)
+    assert line.alerts() == []
+    line.wait(120, 5 * 86400)
+    line.await_delivery()
+    [page] = bodies(endpoint)
+    assert page["summary"].startswith("rejected in orders - orders: 20 dead letters are unattended") and "until this burst ends" in page["summary"]

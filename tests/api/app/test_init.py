@@ -47,7 +47,7 @@ def test_the_file_has_the_recommended_lines_with_comments(tmp_path: pathlib.Path
     assert written_settings(folder / "nixie.conf") == {
         "data": f"{folder}/data", "require-data": "true", "token-file": f"{folder}/token", "trust-loopback": "off",
         "default.protect": "true", "default.max_retries": "8", "default.objectives.finish_seconds": "1h",
-        "default.objectives.dead_share": "5%", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
+        "default.objectives.dead_share": "5%", "default.objectives.triage_seconds": "1d", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
     text = (folder / "nixie.conf").read_text()
     assert all(paragraph.startswith("# ") for paragraph in text.split("\n\n"))
     assert "runs at least eight times" in text and "\n#backup-interval = 1h\n" in text
@@ -133,7 +133,7 @@ def test_following_the_list_upgrades_an_older_file(tmp_path: pathlib.Path) -> No
     alerts, objectives = [("alerts-default", "5"), ("alerts-server", "6")], [("objectives-default", "4")]
     assert replaced == {"require-data": [], "trust-loopback": [], "default.protect": [("protect", "3")], "default.max_retries": [],
                         "default.objectives.finish_seconds": objectives, "default.objectives.dead_share": objectives,
-                        "pager": alerts, "chat": alerts}
+                        "default.objectives.triage_seconds": objectives, "pager": alerts, "chat": alerts}
     conf.write_text("\n".join([*old[:2], old[6], *re.findall(r"^\S+ = .*", printed, re.MULTILINE)]))
     runbook.run_commands(*printed_commands(printed))
     assert "No recommended line is missing" in init(tmp_path)

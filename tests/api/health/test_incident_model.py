@@ -33,15 +33,14 @@ class Incident:
     is_active: bool = True
     has_removal: bool = False
     is_only_running: bool = True
-    has_loss: bool = False  # lasts for a day, as does an acknowledgement, and so beyond the simulation
-    is_acknowledged: bool = False
+    has_loss: bool = False  # lasts for a day, and so beyond the simulation
     deaths: list = dataclasses.field(default_factory=list)  # of each minute
 
     def covers(self, error, at):
         return self.kind == "dying" and error == self.error and self.first <= at <= self.last
 
-    def has_surge(self):
-        earlier = self.deaths[:-5] if self.is_acknowledged else self.deaths[-65:-5]
+    def has_surge(self, is_acknowledged):
+        earlier = self.deaths[:-5] if is_acknowledged else self.deaths[-65:-5]
         worst = max((sum(earlier[i:i + 5]) for i in range(len(earlier))), default=0)
         return len(self.deaths) >= 30 and sum(self.deaths[-5:]) >= max(11, 10 * worst)
 
@@ -53,6 +52,8 @@ class Model:
         self.running, self.elsewhere, self.expired = set(), {}, set()  # the last two have (error, time) too
         self.minute, self.tolerated = [], []  # of (error, time); a success has no error
         self.excess = self.unreported = self.succeeded = 0
+        self.originals = []  # (error, time) of edited letters, which stay until their retention ends
+        self.acknowledged, self.run_error = set(), None  # errors; an acknowledgement lasts beyond the simulation
         self.runs, self.run_succeeded, self.has_dead_run = {}, 0, set()  # the due times of unfinished runs, by id
 
     def find(self, kind, error=""):
@@ -74,7 +75,7 @@ class Model:
         for error, at in deaths:
             if self.find("dying", error):
                 self.harm("dying", error, at, at)
-            else:
+            elif error not in self.acknowledged:
                 self.tolerated.append((error, at))
                 self.unreported += 1
         self.unreported -= allowed
@@ -90,20 +91,20 @@ class Model:
         self.excess = min(20, max(0, self.excess + len(deaths) - allowed))
         for i in [i for i in self.open if i.kind == "dying" and i.is_active]:
             i.deaths.append(sum(error == i.error for error, _ in deaths))
-            if i.has_surge() and (not self.share or self.excess > 10):
+            if i.has_surge(i.error in self.acknowledged) and (not self.share or self.excess > 10):
                 self.open_surge(i, now)
-            elif self.share and not self.excess and not i.is_acknowledged:
+            elif self.share and not self.excess and i.error not in self.acknowledged:
                 i.is_active = False
         for i in self.open:
             is_quiet = now - minute_end(i.harmed) >= QUIET and self.succeeded >= minute_end(i.harmed)
-            i.is_active &= i.kind in ("silent", "schedule") or i.is_acknowledged or not is_quiet
+            i.is_active &= i.kind in ("silent", "schedule") or i.error in self.acknowledged or not is_quiet
         self.end(lambda i: i.kind == "silent" and self.succeeded >= i.harmed)
         self.end(lambda i: i.kind == "dying" and self.share and not self.find("dying", i.error))
 
     def open_surge(self, old, now):
         first = max(old.first, minute_end(old.last) - 5 * MINUTE)
         self.open.append(Incident("dying", old.error, first, old.last, now, now - 1, has_loss=old.has_loss, deaths=old.deaths[-1:]))
-        old.is_active = old.is_acknowledged = False
+        old.is_active = False
         old.last = first - 1 if first > old.first else old.last
 
     def late_has_ended(self, i, now):
@@ -127,6 +128,7 @@ class Model:
             late.is_only_running &= is_running
 
     def expire(self, now):
+        self.originals = [(error, at) for error, at in self.originals if now - at < RETENTION]
         for letter in [letter for letter, (_, at) in self.letters.items() if now - at >= RETENTION]:
             self.expired.add(death := self.letters.pop(letter))
             for i in [i for i in self.open if i.covers(*death)][-1:]:
@@ -138,11 +140,12 @@ class Model:
                  and not i.has_loss and not any(i.covers(*death) for death in [*self.letters.values(), *self.elsewhere.values()]))
         unmet = max(min(self.runs.values(), default=now), self.run_succeeded - self.run_succeeded % PERIOD + PERIOD)
         if self.has_dead_run or (self.runs and now - unmet >= FINISH):
-            if not self.find("schedule"):
+            is_excused = self.has_dead_run and self.run_error in self.acknowledged and self.has_letters(self.run_error)
+            if not self.find("schedule") and not is_excused:
                 self.open.append(Incident("schedule", harmed=now, last=0 if self.has_dead_run else unmet))
         else:
             self.end(lambda i: i.kind == "schedule" and not (i.last and self.runs and self.run_succeeded < i.harmed))
-        is_explained = any(i.is_active and (i.harmed > self.succeeded or not (i.kind == "schedule" or i.is_acknowledged)) for i in self.open)
+        is_explained = any(i.is_active and (i.harmed > self.succeeded or not (i.kind == "schedule" or i.error in self.acknowledged)) for i in self.open)
         if now - self.succeeded >= SUCCESS and not is_explained:
             self.open.append(Incident("silent", harmed=now))
 
@@ -157,12 +160,22 @@ class Model:
             self.succeeded = now
         if message in self.runs and error:
             del self.runs[message]
-            self.has_dead_run = {message}
+            self.has_dead_run, self.run_error = {message}, error
         elif message in self.runs:
             self.runs, self.run_succeeded, self.has_dead_run = {run: at for run, at in self.runs.items() if run > message}, now, set()
 
+    def has_letters(self, error):
+        return any(error == other for other, _ in [*self.letters.values(), *self.originals])
+
+    def remove(self, letter):
+        """A person does so, which ends an acknowledgement with its last letter."""
+        error, died = self.letters.pop(letter)
+        if not self.has_letters(error):
+            self.acknowledged.discard(error)
+        return error, died
+
     def resolve(self, letter):
-        _, died = self.letters.pop(letter)
+        _, died = self.remove(letter)
         self.has_dead_run.discard(letter)
         for i in self.open:
             i.has_removal |= died >= i.opened
@@ -200,12 +213,12 @@ class Simulation:
         if (incident := self.model.find("dying", error)) and any(incident.covers(*death) for death in self.model.letters.values()):
             [key] = {i["cause"] for i in self.site.incidents() if i["kind"] == "dying" and i["error"].startswith(error)}
             assert self.site.client.patch(f"/groups/{key}", {"state": state}).status == 200
-            incident.is_acknowledged = state == "acknowledged"
+            (self.model.acknowledged.add if state == "acknowledged" else self.model.acknowledged.discard)(error)
 
     def send_elsewhere(self, letters):
         jobs = Jobs(self.site.client)
         jobs.read_sent(jobs.redrive(queue="jobs", to="other", sample=0, filter=" OR ".join(f"id:{letter}" for letter in letters)))
-        self.model.elsewhere |= {letter: self.model.letters.pop(letter) for letter in letters}
+        self.model.elsewhere |= {letter: self.model.remove(letter) for letter in letters}
 
     def work_elsewhere(self):
         while self.model.elsewhere and self.dice.random() < 0.9:
@@ -225,6 +238,7 @@ class Simulation:
         for letter in letters[self.dice.randrange(2):]:
             action = "discard" if letter in self.scheduled else self.dice.choice(["discard", "replay", "edit"])
             getattr(site.queue, action)(letter, **({"payload": "edited"} if action == "edit" else {}))
+            model.originals += [model.letters[letter]] * (action == "edit")
             fails = action != "discard" and self.dice.random() < 0.1
             if action != "discard":
                 [message] = site.claim()
@@ -248,12 +262,14 @@ class Simulation:
         model.review(site.seconds)
 
     def compare(self):
-        actual = self.site.incidents()
+        """The model has no pages, so it omits the incidents that only keep one open for an acknowledged cause."""
+        pages = {i["page"] for i in self.site.incidents()}
+        actual = [i for i in self.site.incidents() if i["summary"] != "its cause is acknowledged"]
         error_of = [i.get("error", "").partition(":")[0] if i["kind"] == "dying" else "" for i in actual]
         assert sorted((i["kind"], error, i["active"]) for i, error in zip(actual, error_of, strict=True)) == \
             sorted((i.kind, i.error, i.is_active) for i in self.model.open), f"at second {self.site.seconds}: {actual}"
         self.seen |= {i["kind"] for i in actual}
-        return {i["page"] for i in actual}
+        return pages
 
     def pass_minute(self, phase, error, may_operate=True):
         site, dice = self.site, self.dice

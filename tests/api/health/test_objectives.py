@@ -123,9 +123,9 @@ def test_it_replaces_the_other_rules_for_stalls(start):
 
 @pytest.mark.parametrize("seed, policy", enumerate([{}, {"fair": True}, {"order": "block"}]))
 def test_the_age_agrees_with_a_ledger(start, seed, policy):
-    """A delay, a postponement and a redrive set a new due time, and nothing else does."""
+    """A delay, a redrive and a postponement after a success set a new due time, and nothing else does."""
     site, dice = OnCall(start, objectives=TEN_MINUTES, max_retries=250, redrive_limit=100, backoff=backoff(20), **policy), random.Random(seed)
-    due, running, dead = {}, [], []
+    due, running, dead, succeeded_at = {}, [], [], -1
     for step in range(250):
         choice, delay = dice.randrange(8), dice.choice([0, 0, 40])
         if choice == 0 or not due:
@@ -142,9 +142,10 @@ def test_the_age_agrees_with_a_ledger(start, seed, policy):
             if outcome in (SUCCEED, DIE):
                 del due[message["id"]]
                 dead += [message["id"]] * (outcome == DIE)
+                succeeded_at = site.seconds if outcome == SUCCEED else succeeded_at
             elif outcome["action"] == "extend":
                 running.append(message)
-            elif outcome.get("delay_seconds"):
+            elif outcome.get("delay_seconds") and succeeded_at >= due[message["id"]]:
                 due[message["id"]] = site.seconds + delay
         site.wait(dice.randrange(10))
         if step % 100 == 99:

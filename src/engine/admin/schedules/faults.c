@@ -5,6 +5,7 @@
 #include "engine/admin/schedules/scheduler.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/schedules.h"
+#include "engine/store/cause_status.h"
 
 #include <sys/param.h>
 
@@ -112,9 +113,22 @@ struct schedule_fault schedule_miss_of(const struct engine *e, const struct queu
     return judge(e, q, s, runs_last_dead(&s->image.runs), now);
 }
 
+/* A dead run stays acknowledged when its cause is resolved or the acknowledgement ends. */
+static bool is_acknowledged(const struct engine *e, const struct schedule_fault *miss,
+                            const struct group *cause, int64_t now) {
+    if (cause == NULL || !cause_has_letters(&e->st, miss->cause))
+        return false;
+    return group_is_acknowledged(&e->st, cause, now) ||
+           (miss->kind == SCHEDULE_RUN_DIED && !cause->image.rules.is_muted &&
+            cause->image.last_seen <= cause_attended_until(&e->st, cause));
+}
+
 struct schedule_facts schedule_facts_of(const struct engine *e, const struct queue *q,
                                         const struct schedule *s, int64_t now) {
-    const struct schedule_fault miss = schedule_miss_of(e, q, s, now);
+    struct schedule_fault miss = schedule_miss_of(e, q, s, now);
+    const struct group *cause = miss.cause != 0 ? cause_primary(&e->st, miss.cause) : NULL;
+    if (cause != NULL && cause->image.rules.is_muted && q->effective.objectives.triage_ms != 0)
+        miss = (struct schedule_fault){0};
     /* Until its first step, a refusal and a missing zone are unknown. */
     const bool is_unknown = !q->are_schedules_planned || s->step_at == INT64_MIN;
     const bool is_paused = s->step_at == TIME_NEVER;
@@ -128,6 +142,7 @@ struct schedule_facts schedule_facts_of(const struct engine *e, const struct que
         .next_due_at = dead != NULL ? next_due_time(e, q, s, dead->due_at) : 0,
         .overdue = miss.kind == SCHEDULE_OVERDUE ? miss.since - miss.finish_ms : 0,
         .has_unfinished_run = !is_paused && runs_first_unfinished(&s->image.runs) != NULL,
+        .is_acknowledged = is_acknowledged(e, &miss, cause, now),
         .succeeded_at = s->succeeded_at};
 }
 

@@ -171,6 +171,7 @@ static void join_home(struct engine *e, const struct slot *s, const struct recor
     if (g != NULL && is_old_death(&e->st, m, &g->image)) {
         c.image.state = g->image.state;
         c.image.state_at = g->image.state_at;
+        c.image.acknowledged_ms = g->image.acknowledged_ms;
         c.image.regressed_at = g->image.regressed_at;
         c.image.quiet_ms = g->image.quiet_ms;
         c.image.announce_at = g->image.announce_at;

@@ -1,5 +1,6 @@
 /* An operator's changes to a cause: its state, owner, note and rules. */
 #include "base/clock.h"
+#include "base/duration.h"
 #include "engine/inspect/causes/group_quota.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/groups.h"
@@ -31,6 +32,10 @@ static void say_change(struct engine *e, const struct group_change *c) {
     buf_clear(&e->result);
     if (c->has_state)
         buf_printf(&e->result, "state %s", group_state_name(c->state));
+    if (c->acknowledged_ms != 0) {
+        buf_add_str(&e->result, " for ");
+        text_add_duration(c->acknowledged_ms, &e->result);
+    }
     if (c->has_owner) {
         buf_add_str(&e->result, e->result.n ? ", owner " : "owner ");
         buf_add_span(&e->result, c->owner.n ? c->owner : span_str("nobody"));
@@ -90,13 +95,15 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
     if ((change->has_muted || change->has_merge || change->has_split) &&
         !log_allows_format(e->log, GROUP_RULES_FORMAT))
         return ERR_OLD_NODE;
+    if (change->acknowledged_ms != 0 && !log_allows_format(e->log, GROUP_ACKNOWLEDGEMENT_FORMAT))
+        return ERR_OLD_NODE;
     if (engine_group_refusal(e, key, change) != NULL)
         return ERR_WRONG_STATE;
     struct record_group image = g->image;
     image.group = g->number;
     if (change->has_state) {
-        image.state = change->state;
-        image.state_at = now;
+        group_set_state(&image, change->state, now);
+        image.acknowledged_ms = change->acknowledged_ms;
     }
     if (change->has_owner)
         image.owner = change->owner;
@@ -124,7 +131,9 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
     append_group(e, &image);
     append_audit(e, &entry);
     log_frame_end(e->log);
-    if (change->has_state)
+    if (change->has_state && change->state == GROUP_ACKNOWLEDGED) /* no earlier removal ends it */
+        group_by_number(&e->st, image.group)->last_departure = DEPARTURE_UNKNOWN;
+    if (change->has_state || change->has_muted)
         objectives_note_cause_state(e, cause_primary(&e->st, key));
     if (change->has_merge || change->has_split)
         retry_causes_invalidate(&e->st, q);

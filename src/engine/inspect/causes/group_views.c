@@ -7,6 +7,7 @@
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/causes/retry_views.h"
 #include "engine/letters.h"
+#include "engine/store/cause_status.h"
 #include "engine/store/context.h"
 #include "model/filter/class_name.h"
 
@@ -194,6 +195,7 @@ static struct group_view view_of(const struct engine *e, struct cause c, const s
         add_ends(&e->st, part, &v);
     if (c.group) {
         const struct record_group *r = &c.group->image;
+        v.acknowledged_until = cause_acknowledged_until(&e->st, c.group);
         group_window(c.group, now, &v.hour, &v.day);
         read_ring(r->minutes, GROUP_MINUTES, r->minute_at, now / 60000, v.minutes);
         read_ring(r->hours, GROUP_HOURS, r->hour_at, now / 3600000, v.hours);

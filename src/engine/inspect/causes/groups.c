@@ -6,12 +6,15 @@
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
 #include "engine/store/append.h"
+#include "engine/store/cause_status.h"
 #include "engine/store/damage.h"
 #include "engine/store/record_types.h"
 #include "engine/store/space.h"
 #include "model/content/placeholder.h"
 
 #include <sys/param.h>
+
+enum { RECURRENCE_QUIET_MS = 24 * 3600 * 1000 };
 
 static void begin_group(struct engine *e, int64_t now, const struct queue *q,
                         const struct failure_facts *facts, uint64_t key, struct group_choice *c) {
@@ -38,22 +41,43 @@ static void announce(const struct engine *e, int64_t at, struct record_group *im
         image->announce_at = at;
 }
 
+void group_set_state(struct record_group *image, enum group_state state, int64_t now) {
+    image->state = state;
+    image->state_at = now;
+    image->acknowledged_ms = 0;
+}
+
+/* A cause whose letters a consumer or a policy removes has not been fixed. After a restart, it is unknown who has emptied a cause. */
+static bool recurs(const struct engine *e, int64_t now, const struct record_group *image) {
+    if (image->total == 0 && image->moved_in_seq == 0)
+        return false;
+    if (image->state == GROUP_RESOLVED)
+        return true;
+    const struct group *cause = cause_primary(&e->st, image->key);
+    return cause_is_empty(&e->st, image->key) && !group_is_acknowledged(&e->st, cause, now) &&
+           (cause == NULL || cause->last_departure != DEPARTURE_AUTOMATIC ||
+            now - image->last_seen >= RECURRENCE_QUIET_MS);
+}
+
 /* Reopens a resolved group for a new letter. The alert waits for a failure on a current version. True if the image changed. */
 static bool reopen(const struct engine *e, int64_t now, const struct queue *q, struct span version,
                    struct record_group *image) {
-    const bool regresses = (image->state == GROUP_RESOLVED || cause_is_empty(&e->st, image->key)) &&
-                           (image->total != 0 || image->moved_in_seq != 0);
+    const bool regresses = recurs(e, now, image);
+    const struct group *g = group_by_number(&e->st, image->group);
+    const bool ends_acknowledgement =
+        image->state == GROUP_ACKNOWLEDGED && cause_was_cleared(&e->st, g);
+    if (ends_acknowledgement) /* before its queue's review has done so */
+        group_set_state(image, GROUP_OPEN, now);
     if (!regresses && image->announce_at != TIME_NEVER)
-        return false;
+        return ends_acknowledgement;
     const bool is_superseded = group_version_is_superseded(q, now, image, version);
     announce(e, is_superseded ? TIME_NEVER : now, image);
     if (regresses) {
-        image->state = GROUP_OPEN;
-        image->state_at = now;
+        group_set_state(image, GROUP_OPEN, now);
         image->regressed_at = now;
         image->quiet_ms = now > image->last_seen ? now - image->last_seen : 0;
     }
-    return regresses || !is_superseded;
+    return regresses || ends_acknowledgement || !is_superseded;
 }
 
 /* An upgraded group (letter_upgrade.h) has a key that was derived from the name of its dead-letter

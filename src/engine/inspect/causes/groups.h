@@ -50,3 +50,6 @@ bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
 #define PLACEHOLDER_GRACE_MS 15000
 /* True if it is such a cause, and a worker of this server reports errors. */
 bool group_awaits_errors(const struct engine *e, const struct group *g);
+
+/* Also drops the duration of an acknowledgement. */
+void group_set_state(struct record_group *image, enum group_state state, int64_t now);

@@ -89,6 +89,7 @@ static void hand_over(const struct record_group *old, bool is_new, struct record
     if (is_new) {
         image->state = old->state;
         image->state_at = old->state_at;
+        image->acknowledged_ms = old->acknowledged_ms;
         image->rules.is_muted |= old->rules.is_muted;
     } else if (image->state == GROUP_RESOLVED && old->state != GROUP_RESOLVED) {
         image->state = old->state;

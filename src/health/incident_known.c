@@ -1,0 +1,88 @@
+#include "health/incident_known.h"
+
+#include "base/mem.h"
+#include "health/incident_list.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+enum { KNOWN_MAX = 16 };
+
+static void remove_known(struct incident_state *s, uint32_t index) {
+    s->known_count--;
+    memmove(s->known + index, s->known + index + 1, (s->known_count - index) * sizeof *s->known);
+}
+
+/* It has the fewest recent deaths, and so is furthest from a surge. */
+static uint32_t find_rarest(const struct incident_state *s) {
+    uint32_t rarest = 0;
+    uint64_t fewest = UINT64_MAX;
+    for (uint32_t i = 0; i < s->known_count; i++) {
+        const uint64_t deaths =
+            death_history_recent(&s->known[i].history) + s->known[i].harm.minute_deaths;
+        if (deaths < fewest) {
+            fewest = deaths;
+            rarest = i;
+        }
+    }
+    return rarest;
+}
+
+/* The first deaths after a page belong to it, as they do after that of a dying incident. A page's id is the time at which it opened. */
+static struct death_history begin_history(const struct incident_state *s, struct error_id error) {
+    struct death_history history = {.count = SURGE_HISTORY_MINUTES};
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        if (!error_id_equal(incident_error(x), error))
+            continue;
+        const int64_t page_minutes = MAX(s->minute_end - (int64_t)x->page, 0) / MINUTE_MS;
+        history.count = (uint32_t)MIN(history.count, page_minutes);
+        history.peak = MAX(history.peak, x->history.peak);
+    }
+    return history;
+}
+
+void known_deaths_add(struct incident_state *s, const struct harm *deaths) {
+    for (struct known_deaths *k = s->known; k < s->known + s->known_count; k++) {
+        if (error_id_equal(k->harm.error, deaths->error)) {
+            harm_add(&k->harm, deaths);
+            return;
+        }
+    }
+    if (s->known_count == KNOWN_MAX)
+        remove_known(s, find_rarest(s));
+    s->known = mem_grow(s->known, (s->known_count + 1) * sizeof *s->known);
+    s->known[s->known_count++] = (struct known_deaths){*deaths, begin_history(s, deaths->error)};
+}
+
+void known_deaths_end_minute(struct incident_state *s, int64_t minutes) {
+    for (uint32_t i = s->known_count; i-- > 0;) {
+        struct known_deaths *k = &s->known[i];
+        death_history_add(&k->history, minutes, k->harm.minute_deaths);
+        k->harm.minute_deaths = 0;
+        if (s->minute_end - k->harm.harmed_at <= (int64_t)SURGE_HISTORY_MINUTES * MINUTE_MS)
+            continue;
+        /* Its letters may be gone before its next burst. */
+        for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+            if (x->kind == INCIDENT_UNATTENDED && error_id_equal(x->harm.error, k->harm.error))
+                x->history.peak = MAX(x->history.peak, k->history.peak);
+        remove_known(s, i);
+    }
+}
+
+/* The stored letters tell the size of the bursts from before this history. */
+bool known_deaths_take_surge(struct incident_state *s, const struct death_facts *d,
+                             struct known_deaths *ret) {
+    for (uint32_t i = 0; i < s->known_count; i++) {
+        struct known_deaths *k = &s->known[i];
+        if (!death_history_has_surge(&k->history, k->history.peak))
+            continue;
+        k->history.peak =
+            MAX(k->history.peak, d->peak_deaths(d->ctx, k->harm.error, k->harm.first_at - 1));
+        if (death_history_has_surge(&k->history, k->history.peak)) {
+            *ret = *k;
+            remove_known(s, i);
+            return true;
+        }
+    }
+    return false;
+}
