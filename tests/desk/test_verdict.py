@@ -12,6 +12,7 @@ def test_scenario(browser, serve, scenario):
 
 @pytest.mark.parametrize("scenario", scenarios("problems"))
 def test_with_server_defaults(scenario, browser, serve):
-    defaults = {"protect": "true", "max_retries": "8", "objectives.finish_seconds": "1h", "objectives.dead_share": "5%"}
+    defaults = {"protect": "true", "max_retries": "8", "objectives.finish_seconds": "1h", "objectives.dead_share": "5%",
+                "objectives.triage_seconds": "1d"}
     client = serve("--outbound", "off", *(f"--default.{name}={value}" for name, value in defaults.items()), test_clock=True)
     browser.run(scenario, client, setClock=lambda now: client.get("/queues", now=now).status)

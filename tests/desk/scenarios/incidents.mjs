@@ -24,6 +24,57 @@ export async function eachIncidentSaysWhatEndsIt(ui, api, { setClock }) {
   await ui.sees(/1 unresolved \/ 0%/, 'tbody');
 }
 
+export async function oneDeadPaymentIsOneProblem(ui, api, { setClock }) {
+  await setClock('2026-06-01 10:00:00');
+  await api.put('/queues/payments', { objectives: { dead_share: 0, triage_seconds: 3600 } });
+  await api.deadLetters('payments');
+  for (const time of ['10:02:00', '10:20:00', '12:00:00']) {
+    await setClock(`2026-06-01 ${time}`);
+    await ui.open('queues');
+    await ui.open('');
+    await ui.sees(/Timeout.* payments: 1 dead letter.* Dying since/, '.items');
+    assert.match(await ui.text(), /^1 problem needs attention/);
+  }
+}
+
+export async function unattendedLettersAreAcknowledgedForAWhile(ui, api, { setClock }) {
+  await setClock('2026-06-01 10:00:00');
+  await api.put('/queues/payments');
+  await ui.open('queue/payments');
+  await ui.press('Alerts');
+  await ui.fill('Time to triage', '3600');
+  await ui.sees(/Pages once a dead letter has been unattended for 1 h/, 'dialog');
+  await ui.confirm('Save');
+  await ui.sees(/Unattended letters None overdue Objective: 1 h/);
+  const { cause } = await api.deadLetters('payments');
+  await setClock('2026-06-01 10:01:00');
+  await setClock('2026-06-01 11:02:00');
+  await ui.sees(/Unattended 1 dead letter is unattended.* Timeout.* Ends when .* resolved or muted/, '.incidents');
+  await ui.sees(/payments Degraded.* Unattended letters Paged Objective: 1 h, missed/);
+  await ui.open('');
+  await ui.sees(/^1 problem needs attention.* Unattended since .* Next: .* --ack .* --mute/);
+
+  await ui.open(`cause/${cause}`);
+  await ui.press('Acknowledge');
+  await ui.field('Duration').selectOption('4 hours');
+  await ui.confirm('Acknowledge');
+  await ui.sees(/Acknowledged until 15:02:00 UTC/);
+  await ui.press('Assign to me');
+  await ui.fill('Owner', 'ann');
+  await ui.confirm('Save');
+  await ui.sees(/Assigned to ann.* Acknowledged until 15:02:00 UTC/);
+  await setClock('2026-06-01 11:04:00');
+  await ui.open('');
+  await ui.sees(/^1 problem needs attention.* its cause is acknowledged/);
+
+  await setClock('2026-06-01 16:00:00');
+  await ui.open(`cause/${cause}`);
+  await ui.sees(/Acknowledgement ended.* Was acknowledged until 15:02:00 UTC/);
+  await ui.press('Owner and note');
+  await ui.confirm('Save');
+  await ui.sees(/Acknowledged until 2 Jun 16:00:00 UTC/);
+}
+
 export async function aQueueIsSnoozed(ui, api, { setClock }) {
   await setClock('2026-06-01 10:00:00');
   await api.put('/queues/payments', { objectives: { dead_share: 0 }, alerts: [ALERT] });

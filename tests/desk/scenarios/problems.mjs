@@ -68,5 +68,8 @@ export async function theFormChangesOnlyTheEditedObjectives(ui, api, { setClock 
   await ui.confirm('Save');
   await ui.lacks(/Save/);
   const { policy, objectives } = await api.get('/queues/orders');
-  assert.deepEqual([policy.objectives, objectives.inherited], [{ success_seconds: 600, dead_share: 'off' }, ['finish_seconds']]);
+  assert.deepEqual(
+    [policy.objectives, objectives.inherited],
+    [{ success_seconds: 600, dead_share: 'off' }, ['finish_seconds', 'triage_seconds']],
+  );
 }

@@ -1,5 +1,5 @@
 import type { Group, Schema } from '../api/types';
-import { count, humanize, secondsSince } from '../lib/format';
+import { count, secondsSince } from '../lib/format';
 import { shortTitle } from '../lib/title';
 import { Badge } from './basics';
 
@@ -52,6 +52,9 @@ export const isFailing = (group: Group) => Boolean(group.retrying?.failing) && !
 /** Its messages failed, but none has died or is still retrying. */
 export const isRecovered = (group: Group) => group.state === 'resolved' && group.total === 0 && group.retrying?.count === 0;
 
+/** The state stays `acknowledged` after the acknowledgement has ended. */
+export const isAcknowledged = ({ acknowledged_until: until }: Group) => until != null && secondsSince(until) < 0;
+
 /** "530 retrying messages and 12 dead letters" */
 export function causeCounts(group: Group) {
   const retrying = retryingOf(group) > 0 && count(retryingOf(group), 'retrying message');
@@ -63,7 +66,8 @@ export function CauseBadge({ group }: { group: Group }) {
   if (group.state === 'resolved') return <Badge tone="good">{isRecovered(group) ? 'Recovered' : 'Resolved'}</Badge>;
   if (group.muted) return <Badge>Muted</Badge>;
   if (group.count === 0) return <Badge tone="info">{group.retrying ? 'Retrying' : 'Redriven'}</Badge>;
-  if (group.state !== 'open') return <Badge>{humanize(group.state)}</Badge>;
+  if (group.state === 'acknowledged')
+    return isAcknowledged(group) ? <Badge>Acknowledged</Badge> : <Badge tone="warn">Acknowledgement ended</Badge>;
   if (group.regressed_at && secondsSince(group.regressed_at) < DAY_SECONDS) return <Badge tone="bad">Regressed</Badge>;
   if (secondsSince(group.first_seen) < DAY_SECONDS) return <Badge tone="bad">New</Badge>;
   const isGrowing = group.last_hour > 5 && group.last_hour > (2 * group.last_day) / 24;

@@ -14,6 +14,7 @@ const KINDS: Record<Incident['kind'], { label: string; tone: Tone }> = {
   dying: { label: 'Dying', tone: 'bad' },
   silent: { label: 'Silent', tone: 'bad' },
   schedule: { label: 'Schedule', tone: 'warn' },
+  unattended: { label: 'Unattended', tone: 'warn' },
 };
 
 export const incidentsOf = ({ health }: Pick<ListedQueue, 'health'>) => health.incidents ?? [];

@@ -30,6 +30,11 @@ const successTime = ({ silent_seconds = 0, success_seconds = 0 }: Objectives): C
   isMissed: silent_seconds >= success_seconds,
 });
 
+const triageTime = ({ triage_seconds = 0, missed }: Objectives): Comparison => {
+  const isMissed = missed.includes('triage_seconds');
+  return { figure: isMissed ? 'Paged' : 'None overdue', objective: duration(triage_seconds), isMissed };
+};
+
 /** The last hour's deaths. If they do not explain a miss, it is due to earlier ones. */
 export function deaths(objectives: Objectives): Comparison & { label: string } {
   const { dead_share, dead_share_last_hour, dead_per_hour, dead_last_hour, excess, missed } = objectives;
@@ -97,6 +102,7 @@ export const ObjectivesCard = (objectives: Objectives) => (
       <Figure label="Oldest unfinished" {...finishTime(objectives)} />
       <Figure {...deaths(objectives)} />
       {objectives.success_seconds != null && <Figure label="Without a success" {...successTime(objectives)} />}
+      {objectives.triage_seconds != null && <Figure label="Unattended letters" {...triageTime(objectives)} />}
     </dl>
   </Card>
 );

@@ -25,7 +25,12 @@ export function GroupingDialog({ group }: { group: Group }) {
   }
   return (
     <Dialog title="Mute, merge or split" confirm="Save" submit={submit}>
-      <Choice name="muted" label="Mute" help="The cause stays listed, but triggers no alerts." defaultChecked={opened.muted} />
+      <Choice
+        name="muted"
+        label="Mute"
+        help="For expected failures. They send no alerts, but still count against the dead share, and an outage still pages."
+        defaultChecked={opened.muted}
+      />
       <Input
         name="merged_into"
         label="Merge into"

@@ -15,6 +15,7 @@ const FIELDS: Record<Name, NumberFormat & { label: string }> = {
   dead_share: { label: 'Dead share (0 to 1)', ...SHARE },
   dead_per_hour: { label: 'Dead per hour', isDecimal: true },
   success_seconds: { label: 'No success (seconds)', ...SECONDS },
+  triage_seconds: { label: 'Time to triage (seconds)', ...SECONDS },
 };
 const NAMES = Object.keys(FIELDS) as Name[];
 
@@ -50,6 +51,8 @@ function describeEffect(name: Name, value: number | null, hasShare: boolean) {
     return value == null ? 'From the time when a message is due.' : `Stalled once a message has been due for ${duration(value)}.`;
   if (name === 'success_seconds')
     return value == null ? 'Detects a stopped producer.' : `Stalled once no message has succeeded for ${duration(value)}.`;
+  if (name === 'triage_seconds')
+    return value == null ? 'Reports forgotten dead letters.' : `Pages once a dead letter has been unattended for ${duration(value)}.`;
   if (value == null) return 'With 0, one dead letter is too many.';
   return value === 0 ? 'Failing after one dead letter.' : `Failing once over ten messages more than ${share(value)} have died.`;
 }

@@ -2,17 +2,7 @@
 import { post } from '../api/client';
 import { Dialog } from '../components/dialog';
 import { ActorField, Select } from '../components/forms';
-
-const HOUR = 3600;
-const DURATIONS: Record<string, number> = {
-  '15 minutes': HOUR / 4,
-  '1 hour': HOUR,
-  '4 hours': 4 * HOUR,
-  '12 hours': 12 * HOUR,
-  '1 day': 24 * HOUR,
-  '7 days': 7 * 24 * HOUR,
-  '30 days': 30 * 24 * HOUR,
-};
+import { DURATIONS } from '../lib/durations';
 
 const snooze = (queue: string, seconds: number) => post('/queues/{queue}/alerts/snooze', { queue }, { seconds });
 

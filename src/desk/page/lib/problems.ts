@@ -71,13 +71,18 @@ export function findProblems({ unhealthy, flagged, retrying, failing, open, ackn
   for (const queue of unhealthy) {
     const { state, cause, incidents = [] } = queue.health;
     for (const incident of incidents) {
-      const affected = affect('harm', errorOf(incident.cause, incident.error) ?? { condition: conditionOf(queue, incident) }, queue.queue);
+      // An incident without a cause belongs to the problem of its page.
+      const onPage = incidents.filter(({ page }) => page === incident.page);
+      const lead = incident.cause ? incident : (onPage.find(({ cause }) => cause) ?? onPage[0]);
+      const affected = affect('harm', errorOf(lead.cause, lead.error) ?? { condition: conditionOf(queue, lead) }, queue.queue);
       affected.queue = queue;
       affected.incidents.push(incident);
     }
     const own = failing.filter((group) => group.queue === queue.queue);
+    // A queue that fails only because it misses its limit on deaths names no cause, but its incident does.
+    const isDying = !cause && incidents.some(({ kind }) => kind === 'dying');
     // The reason of a degraded or stalled queue says more than its cause: it names the host, version or message.
-    const isExplained = state === 'failing' ? own.length > 0 : state !== 'degraded' && incidents.length > 0;
+    const isExplained = state === 'failing' ? own.length > 0 || isDying : state !== 'degraded' && incidents.length > 0;
     if (!isExplained && !incidents.some((incident) => incident.cause === cause)) {
       const error = state === 'failing' ? errorOf(cause) : undefined;
       const affected = affect('harm', error ?? { condition: state === 'stalled' ? conditionOf(queue) : 'verdict' }, queue.queue);

@@ -3,7 +3,7 @@ import { get, getText, optional, type Task } from '../api/client';
 import { findLetters, findMessages } from '../api/scans';
 import type { Group, Job, Message, Reply, Schema } from '../api/types';
 import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
-import { CauseBadge, CauseTitle, REASONS, causeCounts, isFailing, isRecovered, retryingOf } from '../components/causes';
+import { CauseBadge, CauseTitle, REASONS, causeCounts, isAcknowledged, isFailing, isRecovered, retryingOf } from '../components/causes';
 import { Bars } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { Differences, useComparison, type Subject } from '../components/differences';
@@ -13,6 +13,7 @@ import { NextAttempt } from '../components/message';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table } from '../components/table';
 import { TraceCard } from '../components/trace';
+import { AcknowledgeDialog } from '../dialogs/acknowledge';
 import { GroupingDialog, GroupingNotice } from '../dialogs/grouping';
 import { NoteDialog } from '../dialogs/note';
 import { EXTERNAL_CONSUMERS, PauseDialog } from '../dialogs/queue';
@@ -265,6 +266,7 @@ function View({ filter, group, queue, page, retrying, jobs, failure }: Loaded<ty
             dialog: <PauseDialog queue={queue} />,
           },
           { name: 'note', label: group.owner ? 'Owner and note' : 'Assign to me', shortcut: 'n', dialog: <NoteDialog group={group} /> },
+          group.state !== 'resolved' && { name: 'acknowledge', label: 'Acknowledge', dialog: <AcknowledgeDialog group={group} /> },
           group.state !== 'resolved' && { name: 'resolve', label: 'Resolve', dialog: <ResolveDialog group={group} /> },
           { name: 'grouping', label: 'Mute, merge or split', dialog: <GroupingDialog group={group} /> },
           hasLetters && discard,
@@ -276,6 +278,12 @@ function View({ filter, group, queue, page, retrying, jobs, failure }: Loaded<ty
       {queue?.paused && (
         <Notice tone="warn">
           {queue.queue} was paused by {queue.paused.by} <Time at={queue.paused.since} />.
+        </Notice>
+      )}
+      {group.acknowledged_until && (
+        <Notice tone={isAcknowledged(group) ? undefined : 'warn'}>
+          {isAcknowledged(group) ? 'Acknowledged until' : 'Was acknowledged until'} <Time at={group.acknowledged_until} exact />.{' '}
+          {isAcknowledged(group) ? 'Only a surge or an outage pages again.' : 'Later failures can page again.'}
         </Notice>
       )}
       <GroupingNotice group={group} />
