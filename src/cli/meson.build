@@ -117,6 +117,7 @@ core_sources += files(
   'shared/chart.c',
   'shared/comparison.c',
   'shared/find_message.c',
+  'shared/group_state.c',
   'shared/letters.c',
   'shared/line_diff.c',
   'shared/queue_details.c',

@@ -9,7 +9,8 @@ from lib.storage import server_env
 
 RECEIVER = "json:http://127.0.0.1:9/"  # never called, because outbound is off
 RECOMMENDED = ["--default.protect", "true", "--default.max_retries", "8", "--default.objectives.finish_seconds", "1h",
-               "--default.objectives.dead_share", "5%", "--pager", RECEIVER, "--chat", RECEIVER]
+               "--default.objectives.dead_share", "5%", "--default.objectives.triage_seconds", "1d",
+               "--pager", RECEIVER, "--chat", RECEIVER]
 FIXED_SECOND = {"kind": "fixed", "base_seconds": 1, "jitter": "none"}
 
 

@@ -1,9 +1,11 @@
 """nixie groups and nixie group: causes, one a line and one on a page."""
 import json
+from datetime import datetime
 
 import pytest
 from deadtools import Mortuary
 
+from lib.client import Client, at
 from lib.server import run
 from lib.terminal import EVIL, controls, on_terminal
 
@@ -125,6 +127,33 @@ def test_change(cli, causes):
     assert group["state"] == "open"
 
 
+@pytest.mark.parametrize("options, seconds, detail", [
+    ([], 86400, "state acknowledged"),
+    (["--for", "4h"], 4 * 3600, "state acknowledged for 4h"),
+    (["--for", "1w"], 7 * 86400, "state acknowledged for 7d"),
+    (["--for", "365d"], 365 * 86400, "state acknowledged for 365d"),
+])
+def test_an_acknowledgement_has_a_duration(cli, causes, options, seconds, detail):
+    timeout, _ = causes
+    [group] = cli.ok("group", timeout, "--ack", *options)
+    since, until = (datetime.fromisoformat(group[name]) for name in ("state_at", "acknowledged_until"))
+    assert (until - since).total_seconds() == seconds
+    assert any(line.startswith("ack until") for line in cli.table("group", timeout))
+    assert cli.ok("audit", "--queue", cli.queue, "--newest", "--limit", "1")[0]["result"].startswith(detail)
+    [group] = cli.ok("group", timeout, "--open")
+    assert "acknowledged_until" not in group
+
+
+def test_the_list_says_when_an_acknowledgement_has_ended_on_the_clock_of_the_server(start):
+    client = Client(start(), at(0))
+    client.queue("jobs").dead("x", error="no such customer")
+    [group] = client.get("/groups").json["groups"]
+    assert client.patch(f"/groups/{group['key']}", {"state": "acknowledged", "for_seconds": 600, "owner": "ann"}).status == 200
+    for seconds, state in (599, "acknowledged (ann)"), (600, "ack ended (ann)"):
+        client.get("/queues", now=at(seconds))
+        assert state in run("groups", "-o", "table", "--server", f"http://127.0.0.1:{client.server.port}").stdout
+
+
 def test_regressed(cli, dead, causes):
     timeout, _ = causes
     cli.ok("group", timeout, "--resolve")
@@ -138,6 +167,9 @@ def test_regressed(cli, dead, causes):
 @pytest.mark.parametrize("args, said", [
     ([], "too few arguments"),
     (["v1:0", "--ack", "--resolve"], "--ack, --resolve or --open: only one of them"),
+    (["v1:0", "--for", "1h"], "--for requires --ack"),
+    (["v1:0", "--mute", "--for", "1h"], "--for requires --ack"),
+    *((["v1:0", "--ack", "--for", duration], f"--for {duration}: ") for duration in ("soon", "0", "366d")),
     (["v1:0", "--reason", "x"], "--reason requires an option that changes the group"),
     (["v1:0*"], "not the key of a cause"),
     ([""], "not the key of a cause"),

@@ -4,6 +4,8 @@ import json
 import pytest
 
 from lib.observe import eventually
+from lib.on_call import DIE, MINUTE
+from lib.pager import Pager
 from lib.server import run
 
 ALERT = {"kind": "objective", "url": "http://127.0.0.1:1/"}
@@ -53,6 +55,27 @@ def test_a_queue_lists_its_incidents_and_its_snooze(serve):
     until = json.loads(nixie("snooze", "jobs", "1h30m"))["alerts_snoozed_until"]
     assert f"alerts are snoozed until {until}" in nixie("queues", "jobs", "-o", "table")
     assert nixie("snooze", "jobs", "--end", "-o", "table").splitlines()[1].split() == ["-", "failing", "jobs"]
+
+
+def test_a_queue_shows_its_unattended_letters(start):
+    site = Pager(start, objectives={"triage_seconds": 600})
+
+    def nixie(*args):
+        done = run(*args, "-o", "table", "--server", f"http://127.0.0.1:{site.client.server.port}")
+        assert done.returncode == 0, done
+        return " ".join(done.stdout.split())
+
+    site.process([DIE])
+    site.wait(2 * MINUTE)
+    site.wait(10 * MINUTE)
+    [incident] = site.incidents()
+    text, cause = nixie("queues", "jobs"), incident["cause"]
+    for part in ("health.state degraded", " objectives.triage_seconds 600", f"Incident {incident['id']} (unattended), open since ",
+                 "summary 1 dead letter is unattended", f"`nixie redrive jobs group:{cause}`", f"`nixie group {cause} --mute`"):
+        assert part in text
+    nixie("group", cause, "--ack", "--for", "1h")
+    site.wait(2)
+    assert "summary its cause is acknowledged" in nixie("queues", "jobs")
 
 
 def test_a_snooze_needs_a_duration_and_alerts(serve):

@@ -4,6 +4,7 @@
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/shared/group_state.h"
 #include "cli/shared/subject.h"
 #include "cli/text.h"
 #include "model/filter/filter_queue.h"
@@ -15,7 +16,7 @@ static void add_state(struct out *o, const struct json *group) {
     struct buf text;
     struct span owner = reply_text(group, "owner");
     buf_init(&text, TEXT_BYTES_MAX);
-    buf_add_span(&text, reply_text(group, "state"));
+    buf_add_span(&text, group_state_text(o->cli->remote, group));
     if (reply_text(group, "regressed_at").n > 0)
         buf_add_str(&text, ", regressed");
     if (json_get(group, "muted") != NULL)
@@ -263,7 +264,9 @@ const struct command groups_command = {
     .usage = "[QUEUE] [FILTER] [options]",
     .help =
         "An argument that contains a colon is a filter, unless a queue has that name. Any other argument\n"
-        "is the queue.\n",
+        "is the queue.\n\n"
+        "The state \"ack ended\" means that the cause's acknowledgement is over. The filter state:acknowledged\n"
+        "includes such causes.\n",
     .examples = "  nixie groups\n"
                 "  nixie groups --retrying\n"
                 "  nixie groups emails state:open --sort count\n",

@@ -3,6 +3,7 @@
 #include "cli/commands/commands.h"
 #include "cli/remote.h"
 #include "cli/shared/chart.h"
+#include "cli/shared/group_state.h"
 #include "cli/shared/queue_state.h"
 #include "cli/text.h"
 #include "cli/titles.h"
@@ -312,7 +313,7 @@ static void draw_group(struct top *t, int y, const struct json *group) {
     draw_number(t, y, COUNT, reply_number(group, "count", 0));
     draw_number(t, y, LAST_HOUR, reply_number(group, "last_hour", 0));
     draw_age(t, y, LAST_SEEN, reply_text(group, "last_seen"));
-    draw_cell(t, y, GROUP_STATE, reply_text(group, "state"));
+    draw_cell(t, y, GROUP_STATE, group_state_text(t->remote, group));
     draw_hours(t, y, GROUP_HOURS, group);
     draw_cell(t, y, GROUP_QUEUE, reply_text(group, "queue"));
 }
