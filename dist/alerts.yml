@@ -15,13 +15,16 @@ groups:
             {{ if eq $labels.kind "late" }}messages are unfinished for longer than finish_seconds
             {{- else if eq $labels.kind "dying" }}more messages have died than the objectives allow
             {{- else if eq $labels.kind "silent" }}no message has succeeded within success_seconds
+            {{- else if eq $labels.kind "unattended" }}dead letters have been left unattended
             {{- else }}a schedule is broken{{ end }}
           description: >-
             It ends when
             {{ if eq $labels.kind "late" }}the queue has caught up and a message has succeeded, or the late messages are removed
             {{- else if eq $labels.kind "dying" }}its dead letters are discarded or successfully redriven, or, with an objective above 0, the deaths stop
             {{- else if eq $labels.kind "silent" }}a message succeeds
+            {{- else if eq $labels.kind "unattended" }}its dead letters are discarded or successfully redriven, or their cause is resolved or muted
             {{- else }}a run succeeds{{ end }}.
+            It stays open while its cause is acknowledged or, with triage_seconds, has unattended letters.
             The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition.
           runbook_url: 'docs/runbook.md#nixieobjectivemissed'
       - alert: NixieDeadLetters

@@ -35,6 +35,10 @@ static double success_objective(const struct objective_view *v) {
     return v->declared.success_ms != 0 ? (double)v->declared.success_ms / 1000 : NO_SAMPLE;
 }
 
+static double triage_objective(const struct objective_view *v) {
+    return v->declared.triage_ms != 0 ? (double)v->declared.triage_ms / 1000 : NO_SAMPLE;
+}
+
 static double excess(const struct objective_view *v) {
     return v->limit.is_set ? v->excess : NO_SAMPLE;
 }
@@ -61,5 +65,7 @@ const struct objective_series OBJECTIVE_SERIES[] = {
      silence},
     {"nixie_queue_objective_success_seconds", "gauge",
      "The objective success_seconds, if the queue has it.", success_objective},
+    {"nixie_queue_objective_triage_seconds", "gauge",
+     "The objective triage_seconds, if the queue has it.", triage_objective},
     {0},
 };

@@ -45,6 +45,18 @@ def test_a_snooze_is_visible_and_hides_no_series(start):
     assert samples(site, "nixie_queue_alerts_snoozed") == {(): 0}
 
 
+def test_unattended_letters_have_a_series_beside_their_objective(start):
+    site = Pager(start, objectives={"triage_seconds": 600})
+    site.process([DIE, SUCCEED])
+    site.wait(2 * MINUTE)
+    assert samples(site, "nixie_queue_objective_triage_seconds") == {(): 600} and samples(site, "nixie_queue_incidents") == {}
+    site.wait(10 * MINUTE)
+    [incident] = site.incidents()
+    assert samples(site, "nixie_queue_incidents") == {("unattended", str(incident["page"])): 1}
+    assert site.client.patch(site.queue.path, {"objectives": {"triage_seconds": "off"}}).status == 200
+    assert samples(site, "nixie_queue_objective_triage_seconds") == {}
+
+
 def test_a_token_sees_only_the_incidents_of_its_queues(start):
     client = Client(start("--token", "secret"), at(0), token="secret")
     for name in "mine", "other":
@@ -60,14 +72,18 @@ def test_the_rule_fires_for_each_page_unless_the_queue_is_snoozed(tmp_path):
     def alert(kind, page, summary, end):
         return {"exp_labels": {"queue": "q", "kind": kind, "page": page, "severity": "critical"}, "exp_annotations": {
             "summary": f"q: {summary}", "runbook_url": "docs/runbook.md#nixieobjectivemissed",
-            "description": f"It ends when {end}. The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition."}}
+            "description": f"It ends when {end}. It stays open while its cause is acknowledged or, with triage_seconds, has unattended "
+                           "letters. The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition."}}
 
     silent = alert("silent", "1", "no message has succeeded within success_seconds", "a message succeeds")
     schedule = alert("schedule", "2", "a schedule is broken", "a run succeeds")
-    values = {'nixie_queue_incidents{queue="q",kind="silent",page="1"}': "1 1 1 stale",
+    unattended = alert("unattended", "3", "dead letters have been left unattended",
+                       "its dead letters are discarded or successfully redriven, or their cause is resolved or muted")
+    values = {'nixie_queue_incidents{queue="q",kind="unattended",page="3"}': "_ _ _ 1",
+              'nixie_queue_incidents{queue="q",kind="silent",page="1"}': "1 1 1 stale",
               'nixie_queue_incidents{queue="q",kind="schedule",page="2"}': "_ 1 1 1", 'nixie_queue_alerts_snoozed{queue="q"}': "0 0 1 0"}
     checks = [{"eval_time": f"{minute}m", "alertname": "NixieObjectiveMissed", "exp_alerts": alerts}
-              for minute, alerts in enumerate([[silent], [silent, schedule], [], [schedule]])]
+              for minute, alerts in enumerate([[silent], [silent, schedule], [], [schedule, unattended]])]
     series = [{"series": name, "values": text} for name, text in values.items()]
     file = tmp_path / "test.yml"
     file.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [{"interval": "1m", "input_series": series, "alert_rule_test": checks}]}))
