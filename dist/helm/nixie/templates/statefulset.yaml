@@ -78,6 +78,7 @@ spec:
             - --default.max_retries=8
             - --default.objectives.finish_seconds=1h
             - --default.objectives.dead_share=5%
+            - --default.objectives.triage_seconds=1d
             {{- end }}
             {{- with include "nixie.settings" . }}{{ trim . | nindent 12 }}{{ end }}
           env:
