@@ -24,17 +24,26 @@ export async function eachIncidentSaysWhatEndsIt(ui, api, { setClock }) {
   await ui.sees(/1 unresolved \/ 0%/, 'tbody');
 }
 
-export async function oneDeadPaymentIsOneProblem(ui, api, { setClock }) {
+export async function aPaymentThatIsLateAndThenDiesIsOneProblem(ui, api, { setClock }) {
   await setClock('2026-06-01 10:00:00');
-  await api.put('/queues/payments', { objectives: { dead_share: 0, triage_seconds: 3600 } });
-  await api.deadLetters('payments');
-  for (const time of ['10:02:00', '10:20:00', '12:00:00']) {
-    await setClock(`2026-06-01 ${time}`);
-    await ui.open('queues');
-    await ui.open('');
-    await ui.sees(/Timeout.* payments: 1 dead letter.* Dying since/, '.items');
-    assert.match(await ui.text(), /^1 problem needs attention/);
-  }
+  await api.put('/queues/payments', { objectives: { dead_share: 0, finish_seconds: 900 } });
+  await api.enqueue('payments');
+  await api.fail('payments', 1, { permanent: false });
+  await setClock('2026-06-01 10:16:00');
+  await api.fail('payments', 1);
+  await setClock('2026-06-01 10:18:00');
+  await ui.open('');
+  await ui.sees(/^1 problem needs attention Timeout.* Dying since .* Late since/);
+}
+
+export async function aVerdictWithoutACauseJoinsItsIncident(ui, api, { setClock }) {
+  await setClock('2026-06-01 10:00:00');
+  await api.put('/queues/payments', { objectives: { dead_share: 0 } });
+  const { cause } = await api.deadLetters('payments');
+  await api.patch(`/groups/${cause}`, { muted: true });
+  await setClock('2026-06-01 10:02:00');
+  await ui.open('');
+  await ui.sees(/^1 problem needs attention Timeout.* Dying since/);
 }
 
 export async function unattendedLettersAreAcknowledgedForAWhile(ui, api, { setClock }) {
@@ -50,7 +59,7 @@ export async function unattendedLettersAreAcknowledgedForAWhile(ui, api, { setCl
   await setClock('2026-06-01 10:01:00');
   await setClock('2026-06-01 11:02:00');
   await ui.sees(/Unattended 1 dead letter is unattended.* Timeout.* Ends when .* resolved or muted/, '.incidents');
-  await ui.sees(/payments Degraded.* Unattended letters Paged Objective: 1 h, missed/);
+  await ui.sees(/payments Degraded.* Unattended letters Open incident Objective: 1 h, missed/);
   await ui.open('');
   await ui.sees(/^1 problem needs attention.* Unattended since .* Next: .* --ack .* --mute/);
 

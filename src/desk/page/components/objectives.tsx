@@ -32,7 +32,7 @@ const successTime = ({ silent_seconds = 0, success_seconds = 0 }: Objectives): C
 
 const triageTime = ({ triage_seconds = 0, missed }: Objectives): Comparison => {
   const isMissed = missed.includes('triage_seconds');
-  return { figure: isMissed ? 'Paged' : 'None overdue', objective: duration(triage_seconds), isMissed };
+  return { figure: isMissed ? 'Open incident' : 'None overdue', objective: duration(triage_seconds), isMissed };
 };
 
 /** The last hour's deaths. If they do not explain a miss, it is due to earlier ones. */

@@ -28,7 +28,7 @@ export function GroupingDialog({ group }: { group: Group }) {
       <Choice
         name="muted"
         label="Mute"
-        help="For expected failures. They send no alerts, but still count against the dead share, and an outage still pages."
+        help="For expected failures. They send no alerts, but count against the dead share and, without a time to triage, the time to finish. An outage still pages."
         defaultChecked={opened.muted}
       />
       <Input

@@ -79,7 +79,7 @@ export function findProblems({ unhealthy, flagged, retrying, failing, open, ackn
       affected.incidents.push(incident);
     }
     const own = failing.filter((group) => group.queue === queue.queue);
-    // A queue that fails only because it misses its limit on deaths names no cause, but its incident does.
+    // The verdict names no muted cause, whereas the incident of its deaths does.
     const isDying = !cause && incidents.some(({ kind }) => kind === 'dying');
     // The reason of a degraded or stalled queue says more than its cause: it names the host, version or message.
     const isExplained = state === 'failing' ? own.length > 0 || isDying : state !== 'degraded' && incidents.length > 0;
