@@ -5,6 +5,7 @@
 #include "health/incident_list.h"
 #include "health/incident_triage.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -18,6 +19,8 @@ enum {
     /* How long a death with a placeholder waits for its error. During an incident, it is probably one more of the same. */
     ERROR_WAIT_MS = 15 * 1000,
     ERROR_WAIT_IN_INCIDENT_MS = 5 * MINUTE_MS,
+    /* After the first success that ends a long stall, messages that still wait for their turn can become late. */
+    CATCH_UP_MS = 10 * MINUTE_MS,
 };
 
 /* -- deaths that belong to no incident yet ----------------------------------------------------- */
@@ -333,7 +336,8 @@ static bool has_calmed(const struct incident_state *s, const struct death_facts 
                        const struct objective_incident *incident, struct death_limit limit) {
     const bool is_quiet = incident_list_is_quiet(s, incident, INCIDENT_QUIET_MS, s->minute_end);
     if (!incident->is_active || incident->kind != INCIDENT_DYING)
-        return incident->kind == INCIDENT_LATE && is_quiet;
+        return incident->kind == INCIDENT_LATE && is_quiet &&
+               llabs(s->minute_end - incident->recovering_since) >= CATCH_UP_MS;
     return (is_quiet || (limit.allowed > 0 && s->excess <= 0)) &&
            !error_facts_of(d, incident->harm.error, s->minute_end).is_acknowledged;
 }
@@ -344,6 +348,9 @@ static void deactivate_calm(struct incident_state *s, const struct death_facts *
                             struct death_limit limit) {
     for (uint32_t i = s->open_count; i-- > 0;) {
         struct objective_incident *incident = &s->open[i];
+        if (incident->kind == INCIDENT_LATE && incident->recovering_since == 0 &&
+            incident_list_is_quiet(s, incident, 0, s->minute_end))
+            incident->recovering_since = end_of_minute(s->succeeded_at);
         if (has_calmed(s, d, incident, limit))
             deactivate(incident);
         if (incident->kind == INCIDENT_DYING && limit.allowed > 0 &&

@@ -101,6 +101,7 @@ static void add_late_harm(struct incident_state *s, const struct incident_facts 
     harm_add(&incident->harm, harm);
     incident->is_only_running &= is_running;
     incident->has_removal = false;
+    incident->recovering_since = 0;
 }
 
 static bool has_message_due(const struct incident_facts *f, int64_t from, int64_t until) {

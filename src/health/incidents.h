@@ -87,6 +87,8 @@ struct objective_incident {
         has_removal; /* late: an operator has removed one of its messages since the last harm or death */
     bool is_only_running; /* late: all its messages were running when they became late */
     int64_t opened_at;
+    int64_t
+        recovering_since; /* late: the end of the first minute with a success after its last harm, or 0 */
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
     uint64_t letters;  /* dying: those that are unresolved; unattended: those that are so */

@@ -128,7 +128,6 @@ def test_change(cli, causes):
 
 
 @pytest.mark.parametrize("options, seconds, detail", [
-    ([], 86400, "state acknowledged"),
     (["--for", "4h"], 4 * 3600, "state acknowledged for 4h"),
     (["--for", "1w"], 7 * 86400, "state acknowledged for 7d"),
     (["--for", "365d"], 365 * 86400, "state acknowledged for 365d"),
@@ -144,12 +143,13 @@ def test_an_acknowledgement_has_a_duration(cli, causes, options, seconds, detail
     assert "acknowledged_until" not in group
 
 
-def test_the_list_says_when_an_acknowledgement_has_ended_on_the_clock_of_the_server(start):
+@pytest.mark.parametrize("options, end", [({"for_seconds": 600}, 600), ({}, 86400)])
+def test_the_list_says_when_an_acknowledgement_has_ended_on_the_clock_of_the_server(start, options, end):
     client = Client(start(), at(0))
     client.queue("jobs").dead("x", error="no such customer")
     [group] = client.get("/groups").json["groups"]
-    assert client.patch(f"/groups/{group['key']}", {"state": "acknowledged", "for_seconds": 600, "owner": "ann"}).status == 200
-    for seconds, state in (599, "acknowledged (ann)"), (600, "ack ended (ann)"):
+    assert client.patch(f"/groups/{group['key']}", {"state": "acknowledged", "owner": "ann", **options}).status == 200
+    for seconds, state in (end - 1, "acknowledged (ann)"), (end, "ack ended (ann)"):
         client.get("/queues", now=at(seconds))
         assert state in run("groups", "-o", "table", "--server", f"http://127.0.0.1:{client.server.port}").stdout
 

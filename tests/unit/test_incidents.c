@@ -371,6 +371,8 @@ static const struct {
     {&finish, "L 1m s 29m L", "late"},
     {&finish, "L 1m s 30m L", "(late) late"}, /* I3 */
     {&finish, "L 1m s 30m L 1m 0O s", ""},
+    {&finish, "L 99m s 10m L", "late"},
+    {&finish, "L 99m s 11m L", "(late) late"},
     {&finish, "H 9m H 5m L 9m L 9m H 9m L", "late"},
     {&finish, "H 6m L 9m H 9m L", "(late) late"},
     {&finish, "H 6m L 1m N s", "(late)"}, /* I8 */

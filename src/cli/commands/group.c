@@ -1,10 +1,12 @@
 /* nixie group: one cause on one page, and what people say of it. */
+#include "base/clock.h"
 #include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/shared/comparison.h"
+#include "cli/shared/group_state.h"
 #include "cli/text.h"
 #include "cli/when.h"
 #include "diagnosis/fingerprint/cause.h"
@@ -177,8 +179,11 @@ static void print_state(const struct json *group) {
         when_add(since, &text);
     }
     out_fact("state", buf_span(&text));
-    if (reply_text(group, "acknowledged_until").n > 0)
-        print_time("ack until", reply_text(group, "acknowledged_until"));
+    if (group_acknowledged_until(group) != 0) {
+        char until[TIME_TEXT_SIZE];
+        time_format(group_acknowledged_until(group), until);
+        print_time("ack until", span_str(until));
+    }
     if (regressed.n > 0) {
         int64_t quiet_s = reply_number(group, "quiet_seconds", -1);
         buf_clear(&text);

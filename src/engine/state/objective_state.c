@@ -55,6 +55,7 @@ static const struct stored_field INCIDENT_FIELDS[] = {
     FIELD(objective_incident, has_removal),
     FIELD(objective_incident, is_only_running),
     FIELD(objective_incident, opened_at),
+    FIELD(objective_incident, recovering_since),
     HARM_FIELDS(objective_incident),
     FIELD(objective_incident, counts.finished),
     FIELD(objective_incident, counts.died),

@@ -32,6 +32,7 @@ class Incident:
     harmed: int = 0
     is_active: bool = True
     has_removal: bool = False
+    recovering: int = 0  # since the first success after its harm
     is_only_running: bool = True
     has_loss: bool = False  # lasts for a day, and so beyond the simulation
     deaths: list = dataclasses.field(default_factory=list)  # of each minute
@@ -66,7 +67,7 @@ class Model:
         if not self.find(kind, error):
             self.open.append(Incident(kind, error, first=at, opened=now))
         incident = self.find(kind, error)
-        incident.last, incident.harmed, incident.has_removal = at, now, False
+        incident.last, incident.harmed, incident.has_removal, incident.recovering = at, now, False, 0
         incident.has_loss |= (error, at) in self.expired
 
     def end_minute(self, now):
@@ -97,6 +98,8 @@ class Model:
                 i.is_active = False
         for i in self.open:
             is_quiet = now - minute_end(i.harmed) >= QUIET and self.succeeded >= minute_end(i.harmed)
+            i.recovering = i.recovering or (now if self.succeeded >= minute_end(i.harmed) else 0)
+            is_quiet &= i.kind != "late" or now - i.recovering >= 10 * MINUTE
             i.is_active &= i.kind in ("silent", "schedule") or i.error in self.acknowledged or not is_quiet
         self.end(lambda i: i.kind == "silent" and self.succeeded >= i.harmed)
         self.end(lambda i: i.kind == "dying" and self.share and not self.find("dying", i.error))
