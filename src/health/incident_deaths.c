@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "health/incident_known.h"
 #include "health/incident_list.h"
+#include "health/incident_outage.h"
 #include "health/incident_triage.h"
 
 #include <stdlib.h>
@@ -70,8 +71,7 @@ static int lead_rank(const struct incident_state *s, const struct death_facts *d
                      struct error_id error) {
     if (error_id_is_mixed(error))
         return 0;
-    return d->objectives->triage_ms != 0 && error_facts_of(d, error, s->minute_end).is_muted ? 1
-                                                                                             : 2;
+    return error_facts_of(d, error, s->minute_end).is_muted ? 1 : 2;
 }
 
 /* The index of the error that leads the tolerated deaths, or -1. */
@@ -221,11 +221,6 @@ static void add_counts(struct finish_counts *to, struct finish_counts more) {
     to->died += more.died;
 }
 
-static void deactivate(struct objective_incident *incident) {
-    incident->is_active = false;
-    incident->history = (struct death_history){.peak = death_history_peak(&incident->history)};
-}
-
 /* The deaths of the last five minutes. */
 static struct harm recent_harm(const struct incident_state *s, struct harm harm,
                                const struct death_history *history) {
@@ -251,7 +246,7 @@ static struct harm split_surge(const struct incident_state *s, struct objective_
         old->harm.last_at = surge.first_at - 1;
     old->harm.deaths -= MIN(surge.deaths, old->harm.deaths - 1);
     old->harm.lost = MIN(old->harm.lost, old->harm.deaths);
-    deactivate(old);
+    incident_list_deactivate(old);
     return surge;
 }
 
@@ -352,7 +347,7 @@ static void deactivate_calm(struct incident_state *s, const struct death_facts *
             incident_list_is_quiet(s, incident, 0, s->minute_end))
             incident->recovering_since = end_of_minute(s->succeeded_at);
         if (has_calmed(s, d, incident, limit))
-            deactivate(incident);
+            incident_list_deactivate(incident);
         if (incident->kind == INCIDENT_DYING && limit.allowed > 0 &&
             incident_list_find(s, INCIDENT_DYING, incident->harm.error) == NULL)
             triage_end_incident(s, d, i, s->minute_end);
@@ -370,6 +365,7 @@ static void follow_clock_back(struct incident_state *s, int64_t now) {
     s->triage_from = MIN(s->triage_from, now);
     s->failed_at = MIN(s->failed_at, now);
     s->known_count = 0;
+    s->streak = (struct harm){0};
     for (uint32_t i = 0; i < s->pending_count; i++) {
         s->pending[i].judge_at = MIN(s->pending[i].judge_at, s->minute_end);
         s->pending[i].harm.harmed_at = MIN(s->pending[i].harm.harmed_at, now);
@@ -462,10 +458,10 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
     if (!objectives_watch_deaths(o))
         return;
     incidents_advance(s, d, now);
-    if (o->triage_ms != 0) {
-        s->triage_from = s->triage_from != 0 ? s->triage_from : now;
+    if (o->triage_ms != 0 && s->triage_from == 0)
+        s->triage_from = now;
+    if (o->triage_ms != 0 || death->is_acknowledged)
         s->failed_at = now;
-    }
     const bool is_known = note_if_known(s, o, death, now);
     if (!objectives_limit_deaths(o))
         return;
@@ -475,6 +471,8 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
                               .harmed_at = now,
                               .deaths = 1,
                               .lost = death->leaves_no_letter};
+    if (o->triage_ms != 0 || death->is_acknowledged)
+        outage_note_death(s, &harm);
     int64_t wait_ms = 0;
     if (death->awaits_error && incident_list_find(s, INCIDENT_DYING, death->error) == NULL)
         wait_ms = incidents_count_active(s, INCIDENT_DYING) > 0 ? ERROR_WAIT_IN_INCIDENT_MS
@@ -634,6 +632,7 @@ void deaths_review(struct incident_state *s, const struct incident_facts *f) {
         forget_tolerated(s);
         s->pending_count = s->known_count = s->resent_count = 0;
         s->excess = 0;
+        s->streak = (struct harm){0};
     }
     if (s->must_count_letters)
         ask_for_letters(s, f);

@@ -21,6 +21,7 @@ static uint64_t digest_incident(uint64_t hash, const struct objective_incident *
                               harm->error.title_hash,
                               incident->first_error.title_hash,
                               incident->kind,
+                              incident->has_outage,
                               (uint64_t)harm->harmed_at / MINUTE_MS,
                               succeeded_at >= harm->harmed_at,
                               succeeded_at / MINUTE_MS > harm->harmed_at / MINUTE_MS,

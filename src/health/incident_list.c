@@ -40,6 +40,11 @@ unsigned incidents_count_active(const struct incident_state *s, enum incident_ki
     return count;
 }
 
+void incident_list_deactivate(struct objective_incident *incident) {
+    incident->is_active = false;
+    incident->history = (struct death_history){.peak = death_history_peak(&incident->history)};
+}
+
 void incident_list_end(struct incident_state *s, uint32_t index) {
     s->open_count--;
     memmove(s->open + index, s->open + index + 1, (s->open_count - index) * sizeof *s->open);

@@ -26,5 +26,6 @@ uint64_t incident_list_dying_page(const struct incident_state *s, int64_t at);
 bool incident_list_is_quiet(const struct incident_state *s,
                             const struct objective_incident *incident, int64_t quiet_ms,
                             int64_t now);
+void incident_list_deactivate(struct objective_incident *incident);
 void incident_list_end(struct incident_state *s, uint32_t index);
 void incident_list_end_all(struct incident_state *s, enum incident_kind kind);

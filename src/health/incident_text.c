@@ -224,7 +224,8 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         [LATE_BACKLOG] = "add workers, because there are too few for this load",
         [LATE_BLOCKED] = "unpark the key, or resolve its first message",
         [LATE_RUNNING] = "check that worker, and restart it if it hangs",
-        [LATE_POSTPONED] = "check why the handler postpones its jobs",
+        [LATE_POSTPONED] =
+            "check why the handler postpones its jobs, or raise finish_seconds if it is meant to",
         [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up",
         [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
     const bool has_reason = v->age_ms > 0 || v->drops.since != 0;

@@ -11,7 +11,8 @@ struct incident_view {
     struct objectives declared;
     struct death_limit limit;
     bool lacks_successes;
-    bool lacks_later_success; /* unattended: none has followed the queue's last death */
+    bool
+        lacks_later_success; /* unattended: none has followed the queue's last death within `finish_ms` */
     struct error_facts error;
     uint64_t cause;          /* the key of the leading one, or 0 */
     struct span title;       /* of that cause, with its masks */

@@ -140,7 +140,7 @@ static void open_unattended(struct incident_state *s, const struct overdue_cause
     const struct harm harm = {.error = cause->error,
                               .first_at = cause->died_at,
                               .last_at = cause->died_at,
-                              .harmed_at = now};
+                              .harmed_at = MIN(cause->last_died_at, now)};
     struct objective_incident *incident = incident_list_open(s, INCIDENT_UNATTENDED, now, harm);
     incident->first_kind = INCIDENT_UNATTENDED;
     incident->page = page != 0 ? page : incident->id;

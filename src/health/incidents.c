@@ -5,6 +5,7 @@
 #include "diagnosis/fingerprint/title.h"
 #include "health/incident_deaths.h"
 #include "health/incident_list.h"
+#include "health/incident_outage.h"
 #include "health/incident_triage.h"
 #include "model/content/mask.h"
 
@@ -257,6 +258,7 @@ static void check_invariants(const struct incident_state *s) {
 void incidents_judge(struct incident_state *s, const struct incident_facts *f) {
     incidents_advance(s, &f->deaths, f->now);
     review_late(s, f);
+    outage_review(s, f);
     deaths_review(s, f);
     review_schedules(s, f);
     triage_review(s, f);

@@ -86,6 +86,7 @@ struct objective_incident {
     bool
         has_removal; /* late: an operator has removed one of its messages since the last harm or death */
     bool is_only_running; /* late: all its messages were running when they became late */
+    bool has_outage;      /* more than ten messages in a row have died or become late */
     int64_t opened_at;
     int64_t
         recovering_since; /* late: the end of the first minute with a success after its last harm, or 0 */
@@ -142,6 +143,8 @@ struct incident_state {
     int64_t excess, unreported;
     struct finish_counts unreported_counts; /* of the whole queue, since that was 0 */
     int64_t succeeded_at;
+    struct harm
+        streak; /* the deaths in a row that may be an outage, unless a success has followed the first */
     int64_t silent_from; /* the last success or the declaration; 0 without `success_ms` */
     int64_t
         triage_from; /* no letter is unattended for longer; 0 without `triage_ms`, and before the first letter */
@@ -237,7 +240,7 @@ struct resent_outcomes {
 /* A cause that has had an unattended letter for longer than the objectives allow. */
 struct overdue_cause {
     struct error_id error;
-    int64_t died_at; /* of that letter */
+    int64_t died_at, last_died_at; /* of that letter, and of the cause's newest */
     bool
         has_moved_letters; /* a merge, a split or a regrouping has given it letters of another cause */
 };
@@ -250,7 +253,8 @@ struct incident_facts {
     int64_t oldest_due_at, newest_late_at;
     bool is_newest_late_running;
     struct error_id newest_late_error; /* if that one is being retried; otherwise zeros */
-    bool lacks_workers;                /* they are absent, or the queue is paused */
+    uint64_t late_without_success; /* late retries whose first failure no success has followed */
+    bool lacks_workers;            /* they are absent, or the queue is paused */
     struct drop_facts drops;
     const struct schedule_facts *schedules;
     size_t schedule_count;

@@ -11,6 +11,7 @@ core_sources += files(
   'incident_digest.c',
   'incident_known.c',
   'incident_list.c',
+  'incident_outage.c',
   'incident_text.c',
   'incident_triage.c',
   'incidents.c',

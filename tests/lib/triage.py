@@ -47,6 +47,12 @@ class Triage(Pager):
         """Returns the ids of messages that now await a retry."""
         return self.process([outcome] * count)
 
+    def poll(self, seconds):
+        """Waits, while a worker asks for work."""
+        self.wait(seconds - MINUTE)
+        assert self.claim() == []
+        self.wait(MINUTE)
+
     def exhaust(self):
         """Leaves a letter with the cause of `fail`. A permanent failure has another."""
         self.send(max_retries=1)

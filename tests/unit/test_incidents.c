@@ -106,15 +106,17 @@ static uint64_t peak_deaths(void *ctx, struct error_id error, int64_t until) {
 }
 
 static void list_overdue(struct world *w) {
-    bool is_listed[128] = {0};
+    struct overdue_cause *listed[128] = {0};
     w->facts.overdue_count = 0;
     for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++) {
-        if (!is_unattended(w, l) || w->facts.now - l->died_at < w->facts.objectives.triage_ms ||
-            is_listed[(int)l->error])
-            continue;
-        is_listed[(int)l->error] = true;
-        w->overdue[w->facts.overdue_count++] =
-            (struct overdue_cause){error_named(l->error), .died_at = l->died_at};
+        struct overdue_cause **cause = &listed[(int)l->error];
+        if (*cause == NULL && is_unattended(w, l) &&
+            w->facts.now - l->died_at >= w->facts.objectives.triage_ms) {
+            *cause = &w->overdue[w->facts.overdue_count++];
+            **cause = (struct overdue_cause){error_named(l->error), .died_at = l->died_at};
+        }
+        if (*cause != NULL)
+            (*cause)->last_died_at = l->died_at;
     }
 }
 
@@ -476,6 +478,7 @@ static const struct {
     /* Unattended letters */
     {&triage, "dA 1439m", ""},
     {&triage, "dA 1440m", "kept:A"},
+    {&triage, "dA 1m s 1440m", "(kept:A)"},
     {&triage, "dA 1440m xA", ""},
     {&triage, "dA 1440m zA", ""},
     {&triage, "dA 1440m uA", ""},
@@ -504,6 +507,16 @@ static const struct {
     {&triage, "EA 99DB dA SB 600m 99DB", "kept:A schedule:B+"},
     {&triage_zero, "EA L 29m s dA 1m", "late dying:A+"},
     {&triage_zero, "dA 1m s 40m dA 1m", "(dying:A) dying:A"},
+
+    /* Outages of a known cause */
+    {&tenth, "aA 1m s 1m 5dA 29m 5dA 1m", ""},
+    {&tenth, "aA 1m s 1m 5dA 29m 6dA 1m", ""},
+    {&tenth, "aA 1m s 1m 5dA 30m 6dA", "dying:A"},
+    {&tenth, "aA 1m s 1m 5dA 15m s 15m 6dA 1m", ""},
+    {&tenth, "aA 1m s 1m 5dA 30m 6dA 99m s 99m 9dA 30m 9dA 1m", "dying:A"},
+    {&tenth, "C aA 1m 5dA 30m 6dA 1m", ""},
+    {&triage, "dA 1m s 1000m dA 440m 1m s 1m 5dA 30m 6dA", "kept:A dying:A"},
+    {&triage, "30dA 1m 999s 600m 5dA 30m 6dA 1m", "kept:A"},
 
     /* Muted causes */
     {&triage, "uA 20dA 1m", "dying:A"},

@@ -120,7 +120,9 @@ static void add_unattended(const struct engine *e, const struct queue *q, int64_
         add_schedule(e, q, now, v);
     v->cause = largest != 0 ? largest : engine_cause_title(e, own).n > 0 ? own : 0;
     const struct incident_state *state = &q->objective_state.incidents;
-    v->lacks_later_success = !v->lacks_successes && state->succeeded_at < state->failed_at;
+    v->lacks_later_success = !v->lacks_successes && state->succeeded_at < state->failed_at &&
+                             v->declared.finish_ms != 0 &&
+                             now - state->failed_at >= v->declared.finish_ms;
 }
 
 struct error_facts engine_error_facts(const struct engine *e, int64_t now, struct span queue,

@@ -22,8 +22,7 @@ struct walk {
     bool
         may_excuse; /* messages whose cause is unknown for a moment, after a start or a change of the rules */
     int visits;
-    unsigned without_success; /* late messages whose first failure no success has followed */
-    int64_t failed_at;        /* the latest first failure of a late message */
+    int64_t failed_at; /* the latest first failure of a late message */
     struct late_retries found;
 };
 
@@ -70,7 +69,7 @@ static void visit(struct walk *w, const struct slot *s) {
     const struct retry_cause *cause = slot_retry_cause(st, s);
     const struct excused_cause *excuse = find_excuse(w, cause);
     if (due_at <= w->late_until) {
-        w->without_success += x->first_failed_at > w->succeeded_at;
+        w->found.without_success += x->first_failed_at > w->succeeded_at;
         w->failed_at = MAX(w->failed_at, (int64_t)x->first_failed_at);
     }
     if (excuse == NULL || !excuse->is_muted)
@@ -118,8 +117,8 @@ void late_retries_review(const struct engine *e, struct queue *q, int64_t finish
     list_excused(&w, q, now);
     const bool is_complete = visit_set(&w, q, SET_PROCESSING) && visit_set(&w, q, SET_READY) &&
                              visit_set(&w, q, SET_WAITING);
-    const bool is_outage =
-        w.without_success >= OUTAGE_MESSAGES || (!is_complete && w.succeeded_at < w.late_until);
+    const bool is_outage = w.found.without_success >= OUTAGE_MESSAGES ||
+                           (!is_complete && w.succeeded_at < w.late_until);
     w.found.has_excused &= !is_outage && (is_complete || w.excused_messages == q->retrying);
     if (w.found.has_excused)
         state->incidents.failed_at = MAX(state->incidents.failed_at, w.failed_at);

@@ -27,11 +27,11 @@ static struct oldest_due oldest_late(const struct engine *e, const struct queue 
 static struct oldest_due newest_late(const struct engine *e, const struct queue *q, int64_t until) {
     const struct late_retries *retries = &q->objective_state.late_retries;
     struct oldest_due due = queue_newest_due(&e->st, q, until - until % 1000);
-    if (retries->has_excused)
-        due.at[DUE_RETRYING] = retries->oldest_at > until ? 0
-                               : retries->newest_late_at != 0 && retries->newest_late_at <= until
-                                   ? retries->newest_late_at
-                                   : retries->oldest_at;
+    if (retries->has_excused) {
+        const bool has_newest = retries->newest_late_at != 0 && retries->newest_late_at <= until;
+        const int64_t at = has_newest ? retries->newest_late_at : retries->oldest_at;
+        due.at[DUE_RETRYING] = at <= until ? at : 0;
+    }
     return due;
 }
 
@@ -119,6 +119,7 @@ static bool lacks_workers(const struct engine *e, const struct queue *q, int64_t
 void lateness_add_facts(struct engine *e, const struct queue *q, struct incident_facts *f) {
     f->drops = queue_drop_facts(q, f->objectives.finish_ms);
     f->lacks_workers = lacks_workers(e, q, f->now);
+    f->late_without_success = q->objective_state.late_retries.without_success;
     const struct oldest_due oldest = oldest_late(e, q);
     const int64_t age_ms = oldest_due_age_ms(&oldest, f->now),
                   until = f->now - f->objectives.finish_ms;

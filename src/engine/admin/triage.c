@@ -10,6 +10,8 @@
 
 #include <sys/param.h>
 
+enum { TRIAGE_INTERVAL_MS = 60 * 1000 };
+
 struct search {
     const struct engine_state *st;
     const struct queue *queue;
@@ -18,13 +20,13 @@ struct search {
     bool is_collected;
 };
 
-/* An import brings old letters too, and then opens their cause. */
+/* An import brings old letters too, and then opens their cause. Letters that were moved to a younger cause keep their age. */
 static int64_t unattended_since(const struct search *s, const struct group *cause,
                                 const struct letter *l) {
     const int64_t arrived_at =
         s->is_collected ? (int64_t)slot_at(s->st, l->slot)->updated_at : l->died_at;
-    return MAX(MAX(arrived_at, cause->image.state_at),
-               s->queue->objective_state.incidents.triage_from);
+    const int64_t opened_at = cause->image.moved_in_seq == 0 ? cause->image.state_at : 0;
+    return MAX(MAX(arrived_at, opened_at), s->queue->objective_state.incidents.triage_from);
 }
 
 /* The successes from before the objective applied are unknown. */
@@ -78,6 +80,7 @@ struct overdue_cause *triage_list_overdue(const struct engine *e, struct queue *
             continue;
         }
         const struct overdue_cause found = {group_error(s.st, g), first->died_at,
+                                            MAX(cause->image.last_seen, first->died_at),
                                             cause->image.moved_in_seq != 0};
         buf_add(&list, &found, sizeof found);
     }

@@ -18,7 +18,7 @@ enum { MINUTE_MS = 60 * 1000 };
 /* The digest of a state that was read, which depends on objectives that may not be known yet. No state has it. */
 #define DIGEST_UNKNOWN 2
 
-#define HARM_FIELDS(type)                                                                          \
+#define HARM_FIELDS(type, harm)                                                                    \
     FIELD(type, harm.error.cause), FIELD(type, harm.error.title_hash), FIELD(type, harm.first_at), \
         FIELD(type, harm.last_at), FIELD(type, harm.harmed_at), FIELD(type, harm.deaths),          \
         FIELD(type, harm.lost)
@@ -40,6 +40,7 @@ static const struct stored_field STATE_FIELDS[] = {
     FIELD(incident_state, silent_from),
     FIELD(incident_state, triage_from),
     FIELD(incident_state, failed_at),
+    HARM_FIELDS(incident_state, streak),
     FIELD(incident_state, lacks_successes),
     {0},
 };
@@ -54,9 +55,10 @@ static const struct stored_field INCIDENT_FIELDS[] = {
     FIELD(objective_incident, is_active),
     FIELD(objective_incident, has_removal),
     FIELD(objective_incident, is_only_running),
+    FIELD(objective_incident, has_outage),
     FIELD(objective_incident, opened_at),
     FIELD(objective_incident, recovering_since),
-    HARM_FIELDS(objective_incident),
+    HARM_FIELDS(objective_incident, harm),
     FIELD(objective_incident, counts.finished),
     FIELD(objective_incident, counts.died),
     FIELD(objective_incident, letters),
@@ -68,7 +70,7 @@ static const struct stored_field INCIDENT_FIELDS[] = {
 };
 
 static const struct stored_field KNOWN_FIELDS[] = {
-    HARM_FIELDS(known_deaths),
+    HARM_FIELDS(known_deaths, harm),
     HISTORY_FIELDS(known_deaths),
     {0},
 };
@@ -88,7 +90,7 @@ static const struct stored_field AWAITED_FIELDS[] = {
 };
 
 static const struct stored_field PENDING_FIELDS[] = {
-    HARM_FIELDS(pending_deaths),
+    HARM_FIELDS(pending_deaths, harm),
     FIELD(pending_deaths, judge_at),
     FIELD(pending_deaths, is_known),
     {0},

@@ -12,7 +12,6 @@ struct queue;
 
 #define OBJECTIVE_STATE_MEMBER "objectives"
 #define STORED_ACKED_FAILURES_MAX 32
-#define TRIAGE_INTERVAL_MS 60000 /* between the searches for overdue causes */
 
 /* A message with a reported error that was acknowledged, and whose retry may still be published (delivery/reports/acked_failures.h). */
 struct acked_failure {
@@ -37,6 +36,7 @@ struct late_retries {
     /* Some have a muted or acknowledged cause, and open no incident. The due times then replace those of the stage; 0 = none. */
     bool has_excused;
     int64_t oldest_unmuted_at, oldest_at, newest_late_at;
+    uint64_t without_success; /* late ones whose first failure no success has followed */
     /* Of the newest late one that is not excused: */
     uint64_t cause; /* the key, or 0 */
     bool is_postponed;

@@ -64,8 +64,8 @@ void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool 
     finish_window_add(&q->guard->finishes, now, true);
     if (objectives_watch_deaths(o) || q->schedules != NULL)
         queue_note_health(&e->st, q);
-    if (MIN(o->triage_ms, o->finish_ms != 0 ? o->finish_ms : o->triage_ms) < TRIAGE_INTERVAL_MS)
-        q->objective_state.triage_at = 0;
+    const int64_t due_ms = o->finish_ms != 0 ? MIN(o->triage_ms, o->finish_ms) : o->triage_ms;
+    q->objective_state.triage_at = MIN(q->objective_state.triage_at, now + due_ms);
     q->objective_state.incidents.lacks_successes = lacks_successes;
     add_death(e, q, now, death);
     if (death_limit_is_share(limit_of(q)))

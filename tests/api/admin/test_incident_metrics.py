@@ -72,8 +72,7 @@ def test_the_rule_fires_for_each_page_unless_the_queue_is_snoozed(tmp_path):
     def alert(kind, page, summary, end):
         return {"exp_labels": {"queue": "q", "kind": kind, "page": page, "severity": "critical"}, "exp_annotations": {
             "summary": f"q: {summary}", "runbook_url": "docs/runbook.md#nixieobjectivemissed",
-            "description": f"It ends when {end}. It stays open while its cause is acknowledged or, with triage_seconds, has unattended "
-                           "letters. The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition."}}
+            "description": f"It ends when {end}. The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition."}}
 
     silent = alert("silent", "1", "no message has succeeded within success_seconds", "a message succeeds")
     schedule = alert("schedule", "2", "a schedule is broken", "a run succeeds")

@@ -48,6 +48,19 @@ def test_a_surge_is_detected_without_an_incident(site):
     assert site.at_pagerduty() == [False, True]
 
 
+def test_it_hides_no_outage_whose_messages_die_before_they_are_late(site):
+    site.process([DIE])
+    site.acknowledge()
+    site.succeed()
+    for deaths in range(1, 30):
+        site.process([DIE])
+        site.wait(10 * MINUTE)
+        assert site.at_pagerduty() == [True] * (deaths > 10)
+        if deaths % 7 == 0:
+            site.restart()
+    assert site.summaries() == ["KeyError: rate - jobs: 11 of 11 messages have died (100%; objective: 5%)"]
+
+
 def test_another_cause_still_pages(site):
     site.burst()
     site.acknowledge()

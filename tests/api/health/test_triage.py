@@ -264,6 +264,45 @@ def test_an_open_page_takes_only_the_lateness_of_its_cause(start, next_problem, 
     assert site.summaries()[-1].startswith("CardError") == (next_problem == "other error")
 
 
+@pytest.mark.parametrize("late, pages", [(10, [True]), (11, [True, True])])
+def test_a_page_about_a_few_letters_does_not_take_a_large_outage(start, late, pages):
+    site = Triage(start, *DURABLE, **SLOW_RETRIES)
+    site.exhaust()
+    site.wait(HOUR)
+    site.succeed()
+    site.fail(late)
+    site.poll(HOUR)
+    assert site.at_pagerduty() == pages
+    site.restart()
+    for _ in range(20):
+        site.exhaust()
+        site.wait(10 * MINUTE)
+    assert site.at_pagerduty() == [True, True]
+
+
+def test_a_page_takes_harm_for_a_day_from_the_last_death(start):
+    site = Triage(start, **SLOW_RETRIES)
+    site.exhaust()
+    site.succeed()
+    site.wait(DAY + HOUR)
+    site.fail()
+    site.poll(HOUR)
+    assert site.at_pagerduty() == [True, True]
+
+
+def test_merging_a_cause_into_a_younger_one_repeats_no_page(start):
+    site = Triage(start)
+    site.process([DIE])
+    site.succeed()
+    site.wait(DAY)
+    site.process([error("CardError")])
+    site.succeed()
+    site.mark(merged_into=site.key("CardError"))
+    for _ in range(3):
+        site.wait(DAY)
+    assert site.at_pagerduty() == [True]
+
+
 def test_a_flaky_schedule_pages_once(start):
     site = Triage(start, schedules=[HOURLY])
     for outcome in DIE, SUCCEED, SUCCEED, DIE, SUCCEED:
