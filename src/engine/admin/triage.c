@@ -1,6 +1,5 @@
 #include "engine/admin/triage.h"
 
-#include "base/clock.h"
 #include "engine/inspect/causes/groups.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
@@ -74,7 +73,9 @@ struct overdue_cause *triage_list_overdue(const struct engine *e, struct queue *
         const struct letter *first =
             cause != NULL ? group_first_letter_after(s.st, g, cause_attended_until(s.st, cause))
                           : NULL;
-        const int64_t at = first != NULL ? page_time(&s, g, cause, first) : TIME_NEVER;
+        if (first == NULL)
+            continue;
+        const int64_t at = page_time(&s, g, cause, first);
         if (at > now) {
             state->triage_at = MIN(state->triage_at, at);
             continue;

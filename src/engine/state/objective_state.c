@@ -18,10 +18,12 @@ enum { MINUTE_MS = 60 * 1000 };
 /* The digest of a state that was read, which depends on objectives that may not be known yet. No state has it. */
 #define DIGEST_UNKNOWN 2
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): the argument is a part of each member's name */
 #define HARM_FIELDS(type, harm)                                                                    \
     FIELD(type, harm.error.cause), FIELD(type, harm.error.title_hash), FIELD(type, harm.first_at), \
         FIELD(type, harm.last_at), FIELD(type, harm.harmed_at), FIELD(type, harm.deaths),          \
         FIELD(type, harm.lost)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #define HISTORY_FIELDS(type)                                                                       \
     {"history.minutes", offsetof(struct type, history.minutes), sizeof(uint32_t),                  \

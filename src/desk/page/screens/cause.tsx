@@ -3,7 +3,17 @@ import { get, getText, optional, type Task } from '../api/client';
 import { findLetters, findMessages } from '../api/scans';
 import type { Group, Job, Message, Reply, Schema } from '../api/types';
 import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
-import { CauseBadge, CauseTitle, REASONS, acknowledgedUntil, causeCounts, isAcknowledged, isFailing, isRecovered, retryingOf } from '../components/causes';
+import {
+  CauseBadge,
+  CauseTitle,
+  REASONS,
+  acknowledgedUntil,
+  causeCounts,
+  isAcknowledged,
+  isFailing,
+  isRecovered,
+  retryingOf,
+} from '../components/causes';
 import { Bars } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { Differences, useComparison, type Subject } from '../components/differences';
