@@ -8,6 +8,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/damage.h"
+#include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "net/forwarded.h"
 #include "net/loop.h"
@@ -157,6 +158,7 @@ struct cluster *cluster_new(const struct config *config, struct tls_context *tls
     if (!is_open && cluster_repair_directory(&place, log_config)) {
         engine_free(service->engine);
         service->engine = engine_new(seed);
+        engine_expect_policy_defaults(service->engine, &config->defaults);
         is_open = replica_open(&c->replica, log_config, service->engine, seed, &trouble);
     }
     if (!is_open) {

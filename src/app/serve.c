@@ -342,6 +342,7 @@ static bool prepare(struct serve *v, uint64_t *ret_seed, struct log_config *ret)
     if (getrandom(ret_seed, sizeof *ret_seed, 0) != sizeof *ret_seed)
         *ret_seed = (uint64_t)clock_now_ms();
     v->service.engine = engine_new(*ret_seed);
+    engine_expect_policy_defaults(v->service.engine, &v->config->defaults);
     *ret = (struct log_config){
         .io = &log_io_posix,
         .io_ctx = v->dir,

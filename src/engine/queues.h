@@ -60,6 +60,8 @@ enum err engine_queue_set_alert_state(struct engine *e, struct span queue,
 void engine_queue_unthrottle(struct engine *e, int64_t now, struct span queue);
 /* The server's defaults (model/policy/defaults.h), which apply to all queues at once. Not durable. */
 void engine_set_policy_defaults(struct engine *e, const struct policy_defaults *defaults);
+/* They apply only once the log is read, but the due times that follow from it depend on them. Call this before reading. */
+void engine_expect_policy_defaults(struct engine *e, const struct policy_defaults *defaults);
 
 /* While a key is parked nobody gets its messages, whenever they came; all others go on. Parking it again gives it the new
  * actor and reason. What is in work already is not taken back. ERR_NO_QUEUE, ERR_TOO_MANY_KEYS, ERR_DISK_FULL. */

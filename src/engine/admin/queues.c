@@ -79,9 +79,14 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
     return engine_queue_configure(e, now, queue, &config, act, ret_created);
 }
 
+void engine_expect_policy_defaults(struct engine *e, const struct policy_defaults *defaults) {
+    e->st.replay_finish_ms = defaults->values.objectives.finish_ms;
+}
+
 void engine_set_policy_defaults(struct engine *e, const struct policy_defaults *defaults) {
     struct engine_state *st = &e->st;
     st->defaults = *defaults;
+    st->replay_finish_ms = 0;
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
         queue_compile_policy(st, queue_at(st, i), queue_pattern(st, queue_at(st, i)));
 }

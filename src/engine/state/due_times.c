@@ -42,10 +42,17 @@ static bool is_postponement(const struct queue *q, const struct record_state *r)
     return retry->kinds == 0 || delay_ms > retry->max_ms;
 }
 
+static int64_t finish_ms_of(const struct engine_state *st, const struct queue *q) {
+    const struct objectives *o = &q->effective.objectives;
+    return o->finish_ms != 0 || o->declined & OBJECTIVE_FINISH ? o->finish_ms
+                                                               : st->replay_finish_ms;
+}
+
 /* Short postponements while nothing succeeds could otherwise go on forever. The due time has been rounded up to its second. */
-static bool restarts_clock(const struct queue *q, const struct record_state *r, int64_t due_at) {
+static bool restarts_clock(const struct engine_state *st, const struct queue *q,
+                           const struct record_state *r, int64_t due_at) {
     return is_postponement(q, r) &&
-           (r->image.next_at - r->image.updated_at >= q->effective.objectives.finish_ms ||
+           (r->image.next_at - r->image.updated_at >= finish_ms_of(st, q) ||
             q->succeeded_at > due_at - 1000);
 }
 
@@ -54,7 +61,7 @@ int64_t slot_due_at_after(const struct engine_state *st, const struct slot *s,
     const enum event event = change->event.event;
     const int64_t due_at = slot_due_at(st, s);
     if (event == EVENT_REPLAYED || event == EVENT_REDRIVEN ||
-        restarts_clock(queue_at(st, s->queue), change, due_at))
+        restarts_clock(st, queue_at(st, s->queue), change, due_at))
         return 0;
     return due_at;
 }

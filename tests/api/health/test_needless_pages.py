@@ -44,8 +44,9 @@ def test_the_credit_ends_with_the_retries(start):
 # -- postponements ----------------------------------------------------------------------------------------------------------
 
 
-def test_short_postponements_without_a_success_make_a_message_late(start):
-    site = Triage(start, *DURABLE, objectives=WITHOUT_TRIAGE)
+@pytest.mark.parametrize("flags, objectives", [((), WITHOUT_TRIAGE), (("--default.objectives.finish_seconds", "1h"), None)], ids=["own", "default"])
+def test_short_postponements_without_a_success_make_a_message_late(start, flags, objectives):
+    site = Triage(start, *DURABLE, *flags, objectives=objectives)
     site.send()
     for _ in range(11):
         postpone(site, 5 * MINUTE)
