@@ -184,6 +184,9 @@ static uint64_t count_unattended(const struct engine *e, const struct queue *q,
     const int64_t attended_until = cause_attended_until(st, cause_primary(st, g->image.key));
     if (!has_cause(st, q, incident, g, attended_until, now) || !group_has_unattended_letters(st, g))
         return 0;
+    /* Such an incident can have a thousand causes, and each removal of a letter repeats this. */
+    if (error_id_is_mixed(incident->harm.error) && attended_until < group_oldest_death(st, g))
+        return g->count + g->open;
     return count_in_group(st, g, NULL,
                           &(struct harm){.first_at = attended_until + 1, .last_at = INT64_MAX - 1});
 }
