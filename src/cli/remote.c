@@ -377,6 +377,11 @@ int64_t reply_number(const struct json *v, const char *name, int64_t otherwise) 
     return json_is(member, JSON_INTEGER) ? json_integer(member) : otherwise;
 }
 
+uint64_t reply_count(const struct json *v, const char *name) {
+    const int64_t count = reply_number(v, name, 0);
+    return count > 0 ? (uint64_t)count : 0;
+}
+
 /* -- failures -------------------------------------------------------------------------------- */
 
 int remote_exit_code(long status) {

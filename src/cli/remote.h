@@ -87,6 +87,7 @@ void body_put_flag(struct json_writer *w, const char *name, bool is_set);
 /* Members of a reply: a text, empty when there is none; a whole number, or `otherwise`. */
 struct span reply_text(const struct json *v, const char *name);
 int64_t reply_number(const struct json *v, const char *name, int64_t otherwise);
+uint64_t reply_count(const struct json *v, const char *name); /* 0 if it is missing or negative */
 
 /* True if the reply has `"complete": false`, which makes its counts lower bounds. */
 bool reply_is_incomplete(const struct json *v);

@@ -19,16 +19,19 @@ void outage_note_death(struct incident_state *s, const struct harm *death) {
     s->streak.error = death->error;
 }
 
-/* True if a page of this error has reported an outage: this one, which no success separates from it, or an earlier one. */
-static bool is_reported(struct incident_state *s, struct error_id error) {
-    bool is_found = false;
-    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
-        if (!error_id_equal(incident_error(x), error))
-            continue;
-        x->has_outage |= s->succeeded_at < (int64_t)x->page;
-        is_found |= x->has_outage;
-    }
-    return is_found;
+/* A page of this error that no success has followed reports the current outage. */
+static void mark_reporting_pages(struct incident_state *s, struct error_id error) {
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (error_id_equal(incident_error(x), error) && s->succeeded_at < (int64_t)x->page)
+            x->has_outage = true;
+}
+
+/* True if a page of this error has reported an outage: the current one, or an earlier one. */
+static bool is_reported(const struct incident_state *s, struct error_id error) {
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (x->has_outage && error_id_equal(incident_error(x), error))
+            return true;
+    return false;
 }
 
 /* True if no other rule would page for these deaths. */
@@ -50,20 +53,31 @@ static void open_for_deaths(struct incident_state *s, int64_t now) {
     s->must_count_letters = true;
 }
 
-/* A burst is no outage, because the bad rows of a batch die last. */
-void outage_review(struct incident_state *s, const struct incident_facts *f) {
-    const uint64_t deaths = deaths_in_a_row(s);
-    if (s->lacks_successes || deaths + f->late_without_success <= TOLERATED_MESSAGES)
-        return;
+static void review_late_messages(struct incident_state *s, const struct incident_facts *f) {
     struct objective_incident *late = incident_list_find(s, INCIDENT_LATE, ERROR_MIXED);
-    if (late != NULL && error_id_is_known(late->first_error) &&
-        !is_reported(s, late->first_error) && late->is_taken && f->newest_late_at != 0) {
-        late->page = late->id;
-        late->is_taken = false;
-        late->has_outage = true;
-    }
-    if (deaths > TOLERATED_MESSAGES && error_id_is_known(s->streak.error) &&
-        !is_reported(s, s->streak.error) &&
+    if (late == NULL || !error_id_is_known(late->first_error))
+        return;
+    mark_reporting_pages(s, late->first_error);
+    if (is_reported(s, late->first_error) || !late->is_taken || f->newest_late_at == 0)
+        return;
+    late->page = late->id;
+    late->is_taken = false;
+    late->has_outage = true;
+}
+
+/* A burst is no outage, because the bad rows of a batch die last. */
+static void review_deaths(struct incident_state *s, const struct incident_facts *f) {
+    if (deaths_in_a_row(s) <= TOLERATED_MESSAGES || !error_id_is_known(s->streak.error))
+        return;
+    mark_reporting_pages(s, s->streak.error);
+    if (!is_reported(s, s->streak.error) &&
         s->streak.harmed_at - s->streak.first_at >= INCIDENT_QUIET_MS && are_deaths_taken(s, f))
         open_for_deaths(s, f->now);
+}
+
+void outage_review(struct incident_state *s, const struct incident_facts *f) {
+    if (s->lacks_successes || deaths_in_a_row(s) + f->late_without_success <= TOLERATED_MESSAGES)
+        return;
+    review_late_messages(s, f);
+    review_deaths(s, f);
 }

@@ -66,14 +66,18 @@ static struct objective_incident *find_sibling(const struct incident_state *s,
     return NULL;
 }
 
+/* I9 */
+static bool keeps_page_open(struct error_facts facts) {
+    return facts.is_acknowledged || facts.has_unattended_letters;
+}
+
 void triage_end_incident(struct incident_state *s, const struct death_facts *d, uint32_t index,
                          int64_t now) {
     struct objective_incident *incident = &s->open[index], *sibling = find_sibling(s, incident);
     const struct error_id error = incident_error(incident);
-    const struct error_facts facts = error_facts_of(d, error, now);
     if (sibling != NULL && sibling->kind == INCIDENT_UNATTENDED)
         sibling->harm.harmed_at = MAX(sibling->harm.harmed_at, incident->harm.harmed_at);
-    if (sibling != NULL || !(facts.is_acknowledged || facts.has_unattended_letters)) {
+    if (sibling != NULL || !keeps_page_open(error_facts_of(d, error, now))) {
         incident_list_end(s, index);
         return;
     }

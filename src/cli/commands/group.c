@@ -109,11 +109,6 @@ struct page {
     struct json *comparison; /* with succeeded messages; NULL if it is not available */
 };
 
-static uint64_t count_of(const struct json *v, const char *name) {
-    int64_t count = reply_number(v, name, 0);
-    return count > 0 ? (uint64_t)count : 0;
-}
-
 static void print_text(const char *name, struct span text) {
     if (text.n > 0)
         out_fact(name, text);
@@ -130,17 +125,17 @@ static void print_time(const char *name, struct span utc) {
 static void print_counts(const struct json *group) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    text_add_grouped(count_of(group, "count"), &text);
+    text_add_grouped(reply_count(group, "count"), &text);
     buf_add_str(&text, " dead, ");
-    text_add_grouped(count_of(group, "open"), &text);
+    text_add_grouped(reply_count(group, "open"), &text);
     buf_add_str(&text, " redriven and unfinished");
     out_fact("letters", buf_span(&text));
     buf_clear(&text);
-    text_add_grouped(count_of(group, "last_hour"), &text);
+    text_add_grouped(reply_count(group, "last_hour"), &text);
     buf_add_str(&text, " in the last hour, ");
-    text_add_grouped(count_of(group, "last_day"), &text);
+    text_add_grouped(reply_count(group, "last_day"), &text);
     buf_add_str(&text, " in the last day, ");
-    text_add_grouped(count_of(group, "total"), &text);
+    text_add_grouped(reply_count(group, "total"), &text);
     buf_add_str(&text, " in total");
     out_fact("deaths", buf_span(&text));
     buf_release(&text);
@@ -150,7 +145,7 @@ static void print_retrying(const struct json *retrying) {
     if (retrying == NULL)
         return;
     struct buf text = {.max = TEXT_BYTES_MAX};
-    text_add_counted(count_of(retrying, "count"), "message", "messages", &text);
+    text_add_counted(reply_count(retrying, "count"), "message", "messages", &text);
     if (member_is_true(retrying, "failing")) {
         buf_add_str(&text, ", failing since ");
         when_add(reply_text(retrying, "failing_since"), &text);
@@ -169,7 +164,7 @@ static void print_state(const struct json *group) {
     struct span since = reply_text(group, "state_at"),
                 regressed = reply_text(group, "regressed_at");
     /* Without a letter it shows as resolved, whatever was said of it last; state_at is of that. */
-    bool is_empty = count_of(group, "count") + count_of(group, "open") == 0;
+    bool is_empty = reply_count(group, "count") + reply_count(group, "open") == 0;
     buf_init(&text, TEXT_BYTES_MAX);
     buf_add_span(&text, reply_text(group, "state"));
     if (is_empty && span_equal_str(reply_text(group, "state"), "resolved"))
@@ -243,9 +238,9 @@ static void print_newest(const struct json *letter) {
                (long long)reply_number(letter, "id", 0));
     if (is_dead)
         when_add(reply_text(letter, "died_at"), &text);
-    if (count_of(letter, "deliveries") > 0) {
+    if (reply_count(letter, "deliveries") > 0) {
         buf_add_str(&text, " after ");
-        text_add_counted(count_of(letter, "deliveries"), "attempt", "attempts", &text);
+        text_add_counted(reply_count(letter, "deliveries"), "attempt", "attempts", &text);
     }
     if (worker.n > 0)
         buf_printf(&text, ", worker %.*s", (int)worker.n, (const char *)worker.p);
@@ -262,7 +257,7 @@ static void print_newest(const struct json *letter) {
 static void print_ids(const struct page *p) {
     const struct json *letters = json_get(p->letters, "letters");
     size_t n = json_is(letters, JSON_ARRAY) ? json_count(letters) : 0;
-    uint64_t count = count_of(p->group, "count");
+    uint64_t count = reply_count(p->group, "count");
     if (n == 0)
         return;
     struct buf text;
@@ -282,7 +277,7 @@ static void print_ids(const struct page *p) {
 }
 
 static void print_retry_commands(const struct page *p) {
-    if (count_of(json_get(p->group, "retrying"), "count") == 0)
+    if (reply_count(json_get(p->group, "retrying"), "count") == 0)
         return;
     struct buf text = {.max = TEXT_BYTES_MAX};
     buf_printf(

@@ -5,14 +5,10 @@
 #include "cli/text.h"
 #include "cli/when.h"
 
-static uint64_t count_of(const struct json *v, const char *name) {
-    const int64_t count = reply_number(v, name, 0);
-    return count > 0 ? (uint64_t)count : 0;
-}
-
 /* Only all is 100%, and only none is 0%. */
 static void add_share(const struct json *share, struct buf *text) {
-    const uint64_t matching = count_of(share, "matching"), compared = count_of(share, "compared");
+    const uint64_t matching = reply_count(share, "matching"),
+                   compared = reply_count(share, "compared");
     const double percent = compared > 0 ? 100 * (double)matching / (double)compared : 0;
     if (matching > 0 && percent < 1)
         buf_add_str(text, "<1%");
@@ -68,15 +64,15 @@ static void add_comparison_title(const struct json *comparison, const struct bas
         buf_add_str(text, "There are no succeeded messages to compare with. ");
         buf_add_str(text, has_differences ? "The error points to these fields:"
                                           : "The error points to no field.");
-    } else if (!has_differences && count_of(comparison, b->member) == 0) {
+    } else if (!has_differences && reply_count(comparison, b->member) == 0) {
         buf_add_str(text, "The queue holds no succeeded messages to compare with.");
     } else {
         buf_add_str(text, has_differences ? "Differences between "
                                           : "No significant difference between ");
-        text_add_counted(count_of(comparison, "letters"),
+        text_add_counted(reply_count(comparison, "letters"),
                          has_retries ? "failed message and " : "dead letter and ",
                          has_retries ? "failed messages and " : "dead letters and ", text);
-        text_add_counted(count_of(comparison, b->member), b->singular, b->plural, text);
+        text_add_counted(reply_count(comparison, b->member), b->singular, b->plural, text);
         if (reply_text(comparison, "computed_at").n > 0) {
             buf_add_str(text, ", as of ");
             when_add(reply_text(comparison, "computed_at"), text);
@@ -86,7 +82,7 @@ static void add_comparison_title(const struct json *comparison, const struct bas
 }
 
 void comparison_print(const struct json *comparison, bool has_retries) {
-    if (count_of(comparison, "letters") == 0)
+    if (reply_count(comparison, "letters") == 0)
         return;
     const struct json *hints = json_get(comparison, "hints");
     const struct json *differences = hints != NULL ? hints : json_get(comparison, "differences");

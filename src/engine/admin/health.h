@@ -3,6 +3,8 @@
 
 #include "engine/store/context.h"
 
+enum { REVIEW_INTERVAL_MS = 2000 };
+
 /* Adds the facts about the ready messages and the workers, if a stall is possible. */
 void health_add_backlog(const struct engine *e, const struct queue *q, struct health_facts *f);
 /* Zeros if the queue has had no refusal, or that is over. */

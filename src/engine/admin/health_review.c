@@ -17,8 +17,6 @@
 #include <assert.h>
 #include <sys/param.h>
 
-enum { REVIEW_INTERVAL_MS = 2000 };
-
 static bool has_objective_state(const struct queue *q) {
     const struct objective_state *state = &q->objective_state;
     return objectives_are_set(&q->effective.objectives) || q->schedules != NULL ||

@@ -91,7 +91,9 @@ void review_incidents(struct engine *e, struct queue *q, int64_t now) {
         lateness_add_facts(e, q, &f);
     struct schedule_facts *schedules = list_schedules(e, q, now, &f.schedule_count);
     f.schedules = schedules;
-    struct overdue_cause *overdue = triage_list_overdue(e, q, &f.objectives, now, &f.overdue_count);
+    struct overdue_cause *overdue = NULL;
+    if (triage_begin_search(e, q, &f.objectives, now))
+        overdue = triage_list_overdue(e, q, &f.objectives, now, &f.overdue_count);
     f.overdue_causes = overdue;
     if (state->is_from_0_8 && f.objectives.has_dead_share && f.objectives.dead_share == 0)
         incidents_adopt_excess(&state->incidents, &state->excess, &f);

@@ -6,7 +6,7 @@
 
 #include <sys/param.h>
 
-enum { INTERVAL_MS = 2000, VISITS_MAX = 8192, EXCUSED_CAUSES_MAX = 64, OUTAGE_MESSAGES = 3 };
+enum { VISITS_MAX = 8192, EXCUSED_CAUSES_MAX = 64, OUTAGE_MESSAGES = 3 };
 
 struct excused_cause {
     const struct retry_cause *retries;
@@ -103,7 +103,7 @@ static bool visit_set(struct walk *w, const struct queue *q, enum set set) {
 
 void late_retries_review(const struct engine *e, struct queue *q, int64_t finish_ms, int64_t now) {
     struct objective_state *state = &q->objective_state;
-    if (now / INTERVAL_MS == state->late_retries.checked_at / INTERVAL_MS)
+    if (now / REVIEW_INTERVAL_MS == state->late_retries.checked_at / REVIEW_INTERVAL_MS)
         return;
     state->late_retries = (struct late_retries){.checked_at = now};
     const int64_t oldest_at = finish_ms != 0 ? queue_oldest_due(&e->st, q).at[DUE_RETRYING] : 0;

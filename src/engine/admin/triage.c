@@ -48,21 +48,27 @@ static bool needs_triage(const struct engine_state *st, const struct queue *q,
             queue_role_of(st, queue_at(st, g->queue)).role != QUEUE_ROLE_DELAY);
 }
 
+bool triage_begin_search(const struct engine *e, struct queue *q, const struct objectives *o,
+                         int64_t now) {
+    struct objective_state *state = &q->objective_state;
+    if (o->triage_ms == 0) {
+        state->incidents.triage_from = 0;
+        return false;
+    }
+    if (now < state->triage_at && state->triage_at - now <= TRIAGE_INTERVAL_MS)
+        return false;
+    state->triage_at = now - now % TRIAGE_INTERVAL_MS + TRIAGE_INTERVAL_MS;
+    if (queue_letter_count(&e->st, q) == 0)
+        return false;
+    if (state->incidents.triage_from == 0)
+        state->incidents.triage_from = now;
+    return true;
+}
+
 struct overdue_cause *triage_list_overdue(const struct engine *e, struct queue *q,
                                           const struct objectives *o, int64_t now,
                                           size_t *ret_count) {
     struct objective_state *state = &q->objective_state;
-    *ret_count = 0;
-    if (o->triage_ms == 0)
-        state->incidents.triage_from = 0;
-    if (o->triage_ms == 0 ||
-        (now < state->triage_at && state->triage_at - now <= TRIAGE_INTERVAL_MS))
-        return NULL;
-    state->triage_at = now - now % TRIAGE_INTERVAL_MS + TRIAGE_INTERVAL_MS;
-    if (queue_letter_count(&e->st, q) == 0)
-        return NULL;
-    if (state->incidents.triage_from == 0)
-        state->incidents.triage_from = now;
     const bool sees_successes = !state->incidents.lacks_successes && !queue_only_collects(e, q);
     const struct search s = {&e->st, q, o->triage_ms, .quiet_ms = sees_successes ? o->finish_ms : 0,
                              .is_collected = source_definition(e, queue_name(q)) != NULL};
