@@ -277,11 +277,11 @@ groups:
           summary: '{{ $labels.instance }}: memory-max is reached, new messages are refused'
           runbook_url: 'docs/runbook.md#nixiememoryfull'
       - alert: NixieCertificateExpires
-        expr: '(nixie_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400'
+        expr: '(nixie_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400 unless nixie_tls_certificate_expiry_timestamp_seconds - time() > (nixie_tls_certificate_expiry_timestamp_seconds - nixie_tls_certificate_start_timestamp_seconds) / 4'
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }}: the TLS certificate expires within 14 days'
+          summary: '{{ $labels.instance }}: the TLS certificate expires soon or has expired'
           runbook_url: 'docs/runbook.md#nixiecertificateexpires'
       - alert: NixieFailover
         expr: 'min by (job, shard, reason) (min_over_time(nixie_cluster_failover_age_seconds{reason=~"timeout|restart|unreachable|disk_full|disk_hung"}[10m])) < 300'

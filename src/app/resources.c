@@ -78,19 +78,21 @@ static void log_finding(void *ctx, const struct finding *f) {
              (const char *)f->fix.p);
 }
 
-void resources_check_certificate(int64_t expires_at) {
-    doctor_check_certificate(expires_at, clock_now_ms(), log_finding, NULL);
+void resources_check_certificate(const struct certificate_status *c) {
+    doctor_check_certificate(c, clock_now_ms(), log_finding, NULL);
 }
 
-/* Rounding away from zero makes the count change at the first look, once a day, and at the expiry. */
-static void watch_certificate(struct resource_watch *w, int64_t expires_at) {
-    int64_t left_ms = expires_at - clock_now_ms(), days = left_ms / DAY_MS + (left_ms > 0 ? 1 : -1);
+/* Rounding away from zero makes the count change when the warning begins, once a day, and at the expiry. */
+static void watch_certificate(struct resource_watch *w, const struct certificate_status *c) {
+    const int64_t now = clock_now_ms(), left_ms = c->expires_at - now;
+    const int64_t days =
+        doctor_certificate_is_expiring(c, now) ? left_ms / DAY_MS + (left_ms > 0 ? 1 : -1) : 0;
     if (days != w->certificate_days)
-        resources_check_certificate(expires_at);
+        resources_check_certificate(c);
     w->certificate_days = days;
 }
 
 void resources_watch(struct resource_watch *w, const struct service *s) {
     watch_memory(w, s->engine);
-    watch_certificate(w, s->certificate_expires_at);
+    watch_certificate(w, &s->certificate);
 }

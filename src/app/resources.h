@@ -13,12 +13,12 @@ void resources_wake_replies(struct service *s);
 /* Raises the limit on file descriptors as far as allowed, and warns if that is too low. */
 void resources_raise_descriptors(unsigned connections);
 
-/* Logs a warning if the certificate expires soon or has expired. expires_at is 0 without TLS. */
-void resources_check_certificate(int64_t expires_at);
+/* Logs a warning if the certificate expires soon or has expired. */
+void resources_check_certificate(const struct certificate_status *c);
 
 struct resource_watch {
     bool is_memory_full;
-    int64_t certificate_days; /* until its expiry, at the last look */
+    int64_t certificate_days; /* until its expiry, at the last look; 0 if there was no warning */
 };
 
 /* Call once a second. */

@@ -396,7 +396,7 @@ static bool open_tls(struct serve *v) {
         log_setting_error(v, &t);
     else if (!preflight_certificate(v->config, v->tls, &t))
         log_warn("%s", t.text);
-    v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
+    serve_update_certificate_status(v);
     return ok;
 }
 

@@ -44,6 +44,8 @@ struct serve {
     bool is_reload_due;                /* SIGHUP came during a hand-over */
 };
 
+/* Sets `service.certificate` from `tls`. */
+void serve_update_certificate_status(struct serve *v);
 /* Applies the settings that may change while the server runs. */
 void serve_apply_settings(struct serve *v);
 /* The handler of SIGHUP, which starts a reload, and the reload's completion. */

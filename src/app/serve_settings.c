@@ -12,6 +12,12 @@
 
 #include <stdio.h>
 
+void serve_update_certificate_status(struct serve *v) {
+    const struct tls_validity validity = tls_context_validity(v->tls);
+    v->service.certificate = (struct certificate_status){.starts_at = validity.not_before,
+                                                         .expires_at = validity.not_after};
+}
+
 void serve_apply_settings(struct serve *v) {
     const struct config *c = v->config;
     struct service_limits *l = &v->service.limits;
@@ -21,7 +27,7 @@ void serve_apply_settings(struct serve *v) {
     secrets_set_directory(c->secrets_dir);
     proxy_settings_apply(&c->proxy);
     v->service.is_outbound_off = !c->outbound;
-    v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
+    serve_update_certificate_status(v);
     v->service.data = c->data;
     v->service.data_bytes_max = c->data_bytes_max;
     v->service.identities = &v->config->identities;
@@ -103,7 +109,8 @@ static bool check_settings(struct serve *v, struct trouble *t) {
         !preflight_check(v->config, &v->fronts, t))
         return false;
     preflight_warn(v->config);
-    resources_check_certificate(tls_context_validity(v->tls).not_after);
+    serve_update_certificate_status(v);
+    resources_check_certificate(&v->service.certificate);
     config_print(v->config);
     return true;
 }

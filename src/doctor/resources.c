@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define DISK_WARN_PERCENT 80 /* as in dist/alerts.yml */
 #define MEMORY_WARN_PERCENT 80
@@ -73,9 +74,17 @@ void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, voi
     }
 }
 
-void doctor_check_certificate(int64_t expires_at, int64_t now, doctor_found *found, void *ctx) {
-    if (expires_at == 0 || expires_at - now > CERTIFICATE_WARN_MS)
+/* ACME clients renew when a third of the lifetime is left, or earlier. dist/alerts.yml has the same rule. */
+bool doctor_certificate_is_expiring(const struct certificate_status *c, int64_t now) {
+    const int64_t lifetime_ms = MAX(c->expires_at - c->starts_at, 0);
+    return c->expires_at != 0 && c->expires_at - now <= MIN(CERTIFICATE_WARN_MS, lifetime_ms / 4);
+}
+
+void doctor_check_certificate(const struct certificate_status *c, int64_t now, doctor_found *found,
+                              void *ctx) {
+    if (!doctor_certificate_is_expiring(c, now))
         return;
+    const int64_t expires_at = c->expires_at;
     char fact[160], time[TIME_TEXT_SIZE];
     time_format(expires_at, time);
     snprintf(fact, sizeof fact, "the TLS certificate %s at %s UTC",

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "doctor/doctor.h"
+#include "model/certificate_status.h"
 
 struct doctor_memory {
     uint64_t used_bytes, capacity_bytes; /* capacity 0: no limit */
@@ -13,8 +14,10 @@ struct doctor_memory {
 bool doctor_memory_is_short(const struct doctor_memory *m);
 void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, void *ctx);
 
-/* expires_at is 0 without TLS. */
-void doctor_check_certificate(int64_t expires_at, int64_t now, doctor_found *found, void *ctx);
+/* True in the last 14 days or the last quarter of its lifetime, whichever is less, and afterwards. */
+bool doctor_certificate_is_expiring(const struct certificate_status *c, int64_t now);
+void doctor_check_certificate(const struct certificate_status *c, int64_t now, doctor_found *found,
+                              void *ctx);
 /* For a disk that is not full yet. A capacity of 0 is unknown. */
 void doctor_check_disk(uint64_t retained_bytes, uint64_t capacity_bytes, doctor_found *found,
                        void *ctx);

@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "model/certificate_status.h"
 #include "model/scrub_status.h"
 #include "net/budget.h"
 #include "service/barrier.h"
@@ -88,10 +89,10 @@ struct service {
     const struct cluster_calls *cluster; /* NULL: it belongs to none */
     struct service_limits limits;
     struct scrub_status scrub;
-    struct budget bodies;           /* memory for the request bodies of all protocols */
-    int64_t certificate_expires_at; /* 0: no TLS */
-    const char *data;               /* its directory */
-    int64_t data_bytes_max;         /* 0: the disk decides */
+    struct certificate_status certificate;
+    struct budget bodies;   /* memory for the request bodies of all protocols */
+    const char *data;       /* its directory */
+    int64_t data_bytes_max; /* 0: the disk decides */
     struct identities *identities;
     int64_t reauthorize_at;          /* when the `reauthorize` hooks are due (service/front.h) */
     const struct settings *settings; /* what the server was told */

@@ -188,5 +188,5 @@ def test_the_printed_commands_and_the_next_steps_work(archive, tmp_path):
         assert "firstsecond" in shell("nixie --token-file shop.token work orders --until-empty -- cat")
 
         shell("cat >hook", stdin=None, input=commands("security", "Certificates"))
-        shell("mkdir renewed; (cd renewed; sh ../issue 10); RENEWED_LINEAGE=renewed sh hook")
-        await_alert(shell, "pager", "the TLS certificate expires")
+        shell("mkdir nixie.example.com; (cd nixie.example.com; sh ../issue 10); RENEWED_LINEAGE=$PWD/nixie.example.com sh hook")
+        eventually(lambda: shell("cat nixie.example.com/fullchain.pem") in shell("openssl s_client -connect nixie.example.com:8072 </dev/null"))

@@ -17,6 +17,7 @@
 
 #include <dirent.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -232,7 +233,10 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
             resident_bytes());
     put_one(out, "nixie_tls_certificate_expiry_timestamp_seconds", "gauge",
             "When the TLS certificate expires, since the epoch; 0 without TLS.",
-            (uint64_t)(c->service->certificate_expires_at / 1000));
+            (uint64_t)(c->service->certificate.expires_at / 1000));
+    put_one(out, "nixie_tls_certificate_start_timestamp_seconds", "gauge",
+            "When the TLS certificate became valid, since the epoch; 0 without TLS.",
+            (uint64_t)MAX(c->service->certificate.starts_at / 1000, 0));
     token_expiry_metrics_put(c->service->engine, out);
     put_memory(out, c->service);
     put_replies(out, c->service);

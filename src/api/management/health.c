@@ -185,7 +185,7 @@ void management_check_certificate(struct management_call *m) {
     struct call *c = m->call;
     int64_t count = (int64_t)parameter_number(m->name, "within", 0, 100000, 0, &c->api->errors);
     int64_t days = count * unit_days[parameter_choice(m->unit, "unit", units, &c->api->errors)];
-    int64_t expires_at = c->service->certificate_expires_at;
+    int64_t expires_at = c->service->certificate.expires_at;
     if (call_is_valid(c))
         reply_check(m, expires_at == 0 || expires_at > clock_now_ms() + days * DAY_MS,
                     "the certificate expires within that time");

@@ -290,6 +290,14 @@ def test_the_rule_fires_for_these_values(tmp_path, name):
     assert firing(tmp_path, after, later) == {name}
 
 
+@pytest.mark.parametrize("days, left, fires", [(6, 6, False), (6, 1.6, False), (6, 1.4, True), (6, 0, True), (90, 15, False), (90, 13, True)])
+def test_the_certificate_rule_follows_the_lifetime(tmp_path, days, left, fires):
+    now = 5 * 60
+    values = {f"nixie_tls_certificate_{end}_timestamp_seconds{{}}": f"{now + round(offset * 86400)}+0x9"
+              for end, offset in (("start", left - days), ("expiry", left))}
+    assert firing(tmp_path, values, 5) == ({"NixieCertificateExpires"} if fires else set())
+
+
 @pytest.mark.parametrize("values, expected", [
     (backlog("500+0x60", claims="7+0x60"), {"NixieNobodyClaims"}), (backlog("500+0x60", queue_needs_consumers="0+0x60"), set()),
     (backlog("500+0x60", queue_paused="1+0x60"), set())])

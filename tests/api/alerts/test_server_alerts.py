@@ -2,11 +2,11 @@
 import itertools
 import json
 import ssl
-import subprocess
 
 import pytest
 
 from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver
+from lib.certificates import issue
 from lib.client import Client, at
 from lib.false_clock import FalseClock
 from lib.observe import eventually, findings, metric
@@ -104,19 +104,10 @@ def test_a_lagging_backup(serve, endpoint):
 
 
 def test_an_expiring_certificate(serve, endpoint, config, tmp_path):
-    context = ssl.create_default_context()
-    context.check_hostname = False
-
-    def issue(days):
-        cert, key = tmp_path / f"{days}.pem", tmp_path / f"{days}.key"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={days}",
-                        "-days", str(days), "-out", cert, "-keyout", key], check=True, capture_output=True)
-        context.load_verify_locations(cert)
-        return f"tls-cert = {cert}\ntls-key = {key}\n"
-    config.write_text(issue(13))
-    line = serve(tls=context)
+    config.write_text(issue(tmp_path / "old", age_days=77).settings)
+    line = serve(tls=ssl._create_unverified_context())
     check_pages_once(line, endpoint, "certificate", "D42")
-    reload(line.server, config, issue(15))
+    reload(line.server, config, issue(tmp_path / "new", age_days=75).settings)
     check_recovers(line, endpoint)
 
 

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from lib import certificates
 from lib.client import Client, tls_context
 from lib.observe import eventually, findings, metric, reload
 from lib.server import BOUND_BY_MODES, has_amqp, refused, run
@@ -141,7 +142,7 @@ def test_expiry_is_reported(start, conf, tmp_path):
     conf.write_text(expired + "token = t\n")
     assert "keeping the previous settings" not in reload(server)
 
-    conf.write_text(issue(tmp_path, "soon", days=3))
+    conf.write_text(certificates.issue(tmp_path / "soon", age_days=87).settings)
     done = run("serve", "--check", "--config", conf)
     assert done.returncode == 0 and "certificate expires at" in done.stderr
     reload(server)
