@@ -112,6 +112,7 @@ static const struct {
     {"D182", PROBLEM_RECEIVER},
     {"D183", PROBLEM_LIMIT},
     {"D184", PROBLEM_RELOAD},
+    {"D185", PROBLEM_CERTIFICATE_NAMES},
 };
 
 enum problem_kind problem_kind_of(const char *code) {

@@ -45,6 +45,9 @@ static const struct {
     [PROBLEM_RESTORE] = {"restore", 15 * MINUTE_MS, NULL,
                          "a following backup has reported, or none is expected any more"},
     [PROBLEM_CERTIFICATE] = {"certificate", 0, NULL, "the TLS certificate was replaced"},
+    [PROBLEM_CERTIFICATE_NAMES] =
+        {"certificate_names", 0, NULL,
+         "the TLS certificate was restored, or its new names were accepted"},
     [PROBLEM_TOKEN] = {"token", 0, "token", "was revoked or no longer expires soon"},
     [PROBLEM_NODE] = {"node", MINUTE_MS / 2, "node", "is no longer missing"},
     [PROBLEM_ASIDE_LOG] = {"aside_log", MINUTE_MS, NULL,

@@ -402,6 +402,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
         .behind_bytes = n->report.position > end ? 0 : end - n->report.position,
         .foreign_records = n->foreign_records,
         .scrub = c->service->scrub,
+        .certificate = c->service->certificate,
         .connections = fronts_connections(c->fronts),
     };
     add_errors(n, ret);

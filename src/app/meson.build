@@ -6,6 +6,7 @@ hot_sources += files(
 
 core_sources += files(
   'alert_settings.c',
+  'certificate_names.c',
   'check.c',
   'checkpoints.c',
   'clock_watch.c',

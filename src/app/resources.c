@@ -82,6 +82,10 @@ void resources_check_certificate(const struct certificate_status *c) {
     doctor_check_certificate(c, clock_now_ms(), log_finding, NULL);
 }
 
+void resources_check_certificate_names(const struct certificate_status *c) {
+    doctor_check_certificate_names(c, log_finding, NULL);
+}
+
 /* Rounding away from zero makes the count change when the warning begins, once a day, and at the expiry. */
 static void watch_certificate(struct resource_watch *w, const struct certificate_status *c) {
     const int64_t now = clock_now_ms(), left_ms = c->expires_at - now;

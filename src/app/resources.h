@@ -15,6 +15,8 @@ void resources_raise_descriptors(unsigned connections);
 
 /* Logs a warning if the certificate expires soon or has expired. */
 void resources_check_certificate(const struct certificate_status *c);
+/* Logs a warning if a reload has dropped all of its names. */
+void resources_check_certificate_names(const struct certificate_status *c);
 
 struct resource_watch {
     bool is_memory_full;

@@ -626,6 +626,7 @@ static bool run(struct serve *v, bool is_first) {
     *v = (struct serve){.service.loop = v->reload.loop,
                         .config = v->config,
                         .tls = v->tls,
+                        .certificate_names = v->certificate_names,
                         .fronts = v->fronts,
                         .scrubber = v->scrubber,
                         .reload = v->reload,
@@ -681,6 +682,7 @@ int serve_main(int argc, char **argv) {
     loop_free(v.reload.loop);
     fronts_free(&v.fronts);
     tls_context_free(v.tls);
+    certificate_names_release(&v.certificate_names);
     config_free(v.config);
     return v.has_failed ? 1 : 0;
 }

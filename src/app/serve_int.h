@@ -1,6 +1,7 @@
 /* The state of a running server, shared by serve.c and serve_settings.c. Loop thread. */
 #pragma once
 
+#include "app/certificate_names.h"
 #include "app/checkpoints.h"
 #include "app/clock_watch.h"
 #include "app/cluster.h"
@@ -29,6 +30,7 @@ struct serve {
     struct resource_watch watch;
     struct clock_watch clock;
     struct tls_context *tls;
+    struct certificate_names certificate_names;
     struct loop_timer due, housekeeping, drain;
     int64_t turn_at;   /* the time of the last turn */
     int64_t trim_at;   /* queues are longer than they may be: the next look at them */
@@ -44,7 +46,7 @@ struct serve {
     bool is_reload_due;                /* SIGHUP came during a hand-over */
 };
 
-/* Sets `service.certificate` from `tls`. */
+/* Sets `service.certificate` from `tls` and `certificate_names`. */
 void serve_update_certificate_status(struct serve *v);
 /* Applies the settings that may change while the server runs. */
 void serve_apply_settings(struct serve *v);

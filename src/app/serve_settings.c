@@ -16,6 +16,7 @@ void serve_update_certificate_status(struct serve *v) {
     const struct tls_validity validity = tls_context_validity(v->tls);
     v->service.certificate = (struct certificate_status){.starts_at = validity.not_before,
                                                          .expires_at = validity.not_after};
+    certificate_names_describe(&v->certificate_names, &v->service.certificate);
 }
 
 void serve_apply_settings(struct serve *v) {
@@ -70,7 +71,9 @@ void serve_on_reloaded(struct reload *r) {
     struct tls_context *tls_before = v->tls;
     v->config = r->config;
     v->tls = r->tls;
+    certificate_names_reloaded(&v->certificate_names, tls_before, v->tls);
     serve_apply_settings(v);
+    resources_check_certificate_names(&v->service.certificate);
     if (v->service.log != NULL)
         log_limit(v->service.log, v->config->data_bytes_max);
     if (v->is_serving) {

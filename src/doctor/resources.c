@@ -96,3 +96,20 @@ void doctor_check_certificate(const struct certificate_status *c, int64_t now, d
                    .fix = span_str("renew the certificate and reload the server"),
                });
 }
+
+void doctor_check_certificate_names(const struct certificate_status *c, doctor_found *found,
+                                    void *ctx) {
+    if (c->former_names[0] == '\0')
+        return;
+    char fact[128 + 2 * CERTIFICATE_NAMES_SIZE];
+    snprintf(fact, sizeof fact,
+             "the reloaded TLS certificate is for %s, and has none of the former names: %s",
+             c->new_names[0] != '\0' ? c->new_names : "no name", c->former_names);
+    found(ctx, &(struct finding){
+                   .code = "D185",
+                   .severity = SEVERITY_CRITICAL,
+                   .fact = span_str(fact),
+                   .fix = span_str("restore the right certificate and reload; if the new names are "
+                                   "intended, reload again or restart the server"),
+               });
+}

@@ -18,6 +18,8 @@ void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, voi
 bool doctor_certificate_is_expiring(const struct certificate_status *c, int64_t now);
 void doctor_check_certificate(const struct certificate_status *c, int64_t now, doctor_found *found,
                               void *ctx);
+void doctor_check_certificate_names(const struct certificate_status *c, doctor_found *found,
+                                    void *ctx);
 /* For a disk that is not full yet. A capacity of 0 is unknown. */
 void doctor_check_disk(uint64_t retained_bytes, uint64_t capacity_bytes, doctor_found *found,
                        void *ctx);

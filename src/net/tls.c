@@ -3,9 +3,11 @@
  * needs, so a session holds bytes of its own only while the plain side has no room. */
 #include "net/tls.h"
 
+#include "base/ascii.h"
 #include "base/le.h"
 #include "base/mem.h"
 
+#include <arpa/inet.h>
 #include <assert.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -227,6 +229,59 @@ bool tls_context_covers_host(const struct tls_context *t, const char *host) {
     X509 *certificate = SSL_CTX_get0_certificate(t->ssl);
     return X509_check_host(certificate, host, 0, 0, NULL) == 1 ||
            X509_check_ip_asc(certificate, host, 0) == 1;
+}
+
+static void add_name(struct span name, struct buf *out) {
+    for (size_t i = 0; i < name.n; i++) {
+        const uint8_t c = name.p[i];
+        if (c < ' ' || c > '~' || c == '\\')
+            buf_printf(out, "\\x%02x", c);
+        else
+            buf_add_byte(out, is_upper(c) ? (uint8_t)(c - 'A' + 'a') : c);
+    }
+    if (name.n > 0)
+        buf_add_byte(out, '\0');
+}
+
+static void add_alternative_name(const GENERAL_NAME *name, struct buf *out) {
+    if (name->type != GEN_DNS && name->type != GEN_IPADD)
+        return;
+    const ASN1_STRING *value = name->type == GEN_DNS ? name->d.dNSName : name->d.iPAddress;
+    const struct span bytes =
+        span_of(ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
+    char address[INET6_ADDRSTRLEN];
+    if (name->type == GEN_DNS)
+        add_name(bytes, out);
+    else if (bytes.n == 4 || bytes.n == 16)
+        add_name(span_str(inet_ntop(bytes.n == 4 ? AF_INET : AF_INET6, bytes.p, address,
+                                    sizeof address)),
+                 out);
+}
+
+static void add_common_names(const X509_NAME *subject, struct buf *out) {
+    for (int i = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); i >= 0;
+         i = X509_NAME_get_index_by_NID(subject, NID_commonName, i)) {
+        unsigned char *text = NULL;
+        const int n =
+            ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, i)));
+        if (n > 0)
+            add_name(span_of(text, (size_t)n), out);
+        OPENSSL_free(text);
+    }
+}
+
+void tls_context_names(const struct tls_context *t, struct buf *out) {
+    if (t == NULL)
+        return;
+    const X509 *certificate = SSL_CTX_get0_certificate(t->ssl);
+    const size_t start = out->n;
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
+        add_alternative_name(sk_GENERAL_NAME_value(names, i), out);
+    GENERAL_NAMES_free(names);
+    if (out->n == start)
+        add_common_names(X509_get_subject_name(certificate), out);
+    ERR_clear_error();
 }
 
 /* -- sessions -------------------------------------------------------------------------------- */

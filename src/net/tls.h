@@ -30,6 +30,9 @@ struct tls_validity tls_context_validity(const struct tls_context *t);
 bool tls_context_first_host(const struct tls_context *t, char *ret_host, size_t host_bytes);
 /* A client that connects to this name or address would accept the certificate's names. */
 bool tls_context_covers_host(const struct tls_context *t, const char *host);
+/* Appends the certificate's DNS names and IP addresses, or its common names if it has none; nothing for NULL. Each is in lower case, has
+ * \xNN for a backslash or a byte that is not printable ASCII, and ends with a NUL. */
+void tls_context_names(const struct tls_context *t, struct buf *out);
 
 /* The file with the system's CA certificates, for a library that does not look for it. Any thread. */
 const char *tls_system_ca_file(void);

@@ -1,6 +1,7 @@
 /* The state of the cluster as this node sees it, for the API, the metrics and the doctor. Loop thread. */
 #pragma once
 
+#include "model/certificate_status.h"
 #include "model/scrub_status.h"
 
 #include <stdbool.h>
@@ -53,6 +54,7 @@ struct cluster_view {
     const char *not_ready; /* completes "node NAME ..."; NULL: it is ready */
     uint64_t behind_bytes, foreign_records;
     struct scrub_status scrub;
+    struct certificate_status certificate;
     unsigned connections, error_count;
     struct cluster_error errors[CLUSTER_ERROR_KINDS_MAX];
 };

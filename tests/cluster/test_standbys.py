@@ -8,6 +8,7 @@ import re
 import select
 import signal
 import socket
+import ssl
 import subprocess
 import time
 
@@ -16,6 +17,7 @@ import pytest
 
 from lib import sign_on
 from lib.access import SERVER_TOKEN, grant, revoke
+from lib.certificates import issue
 from lib.client import Client
 from lib.cluster import wait_until
 from lib.kafka_admin import Topic
@@ -65,6 +67,30 @@ def test_single_sign_on_is_judged_by_the_clients_address(join, tmp_path):
     wait_until(lambda: facts(nodes[0], "D54", token=SERVER_TOKEN) == [expected], "the doctor reports the difference")
     for node in nodes:
         assert [request(node, "/queues", source=f"127.0.0.{n}", headers=sign_on.identity("team"))[0] for n in (7, 8)] == [200, 403]
+
+
+def test_a_node_reports_a_certificate_for_other_names_in_either_role(join, tmp_path):
+    original, foreign = issue(tmp_path / "original"), issue(tmp_path / "foreign", "DNS:www.example.com")
+    settings, tls = tmp_path / "conf", ssl._create_unverified_context()
+    settings.write_text(original.settings)
+    first, second = join("--config", settings, tls=tls), join("--config", settings, tls=tls)
+
+    def reports(node):
+        return facts(node, "D185", port=node.status_port) != []
+
+    settings.write_text(foreign.settings)
+    second.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: reports(second), "the standby reports its certificate")
+    assert not reports(first)
+    hand_over(first, second)
+    wait_for_role(second, "leader")
+    assert len(facts(second, "D185")) == 1
+    hand_over(second, first)
+    wait_for_role(second, "standby")
+    assert reports(second), "a hand-over is no restart"
+    settings.write_text(original.settings)
+    second.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: not reports(second), "the finding ends")
 
 
 def test_different_settings_are_reported_until_they_are_equal(join, broker, tmp_path):

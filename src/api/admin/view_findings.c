@@ -4,6 +4,7 @@
 #include "doctor/live/cluster.h"
 #include "doctor/live/credentials.h"
 #include "doctor/live/scrub.h"
+#include "doctor/resources.h"
 
 void view_finding(struct json_writer *w, const struct finding *f) {
     json_begin(w, '{');
@@ -49,6 +50,7 @@ void cluster_findings_reply(const struct cluster_view *v, struct reply *reply) {
     cluster_findings(v, put_finding, &all);
     cluster_credential_finding(put_finding, &all);
     scrub_findings_of_node(v, put_finding, &all);
+    doctor_check_certificate_names(&v->certificate, put_finding, &all);
     findings_end(&all);
 }
 

@@ -126,6 +126,7 @@ void server_all_findings(struct service *s, const struct log_identity *identity,
     backup_findings(s, identity, alerting.backups, now, found, ctx);
     error_reports_findings(s->engine, s->now, found, ctx);
     doctor_check_certificate(&s->certificate, clock_now_ms(), found, ctx);
+    doctor_check_certificate_names(&s->certificate, found, ctx);
     token_expiry_findings(s->engine, service_system_time(s), found, ctx);
     struct doctor_topics topics = {0};
     engine_exchanges(s->engine, add_topic, &topics);
@@ -141,6 +142,7 @@ void server_alert_findings(struct service *s, const struct log_identity *identit
     resource_findings(s, margin_percent, found, ctx);
     backup_findings(s, identity, alerting.backups, service_now(s), found, ctx);
     doctor_check_certificate(&s->certificate, clock_now_ms(), found, ctx);
+    doctor_check_certificate_names(&s->certificate, found, ctx);
     clock_alert_findings(s, found, ctx);
     token_alert_findings(s->engine, service_system_time(s), found, ctx);
     receiver_findings(&alerting, found, ctx);

@@ -120,6 +120,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D182: ['Alerts are not delivered'],
   D183: ['Clients are refused at a limit'],
   D184: ['Settings are invalid'],
+  D185: ['Certificate has other names'],
   D181: ['Unknown time zone'],
 };
 
