@@ -411,3 +411,22 @@ const char *tls_system_ca_file(void) {
     const char *chosen = getenv(X509_get_default_cert_file_env());
     return chosen != NULL ? chosen : X509_get_default_cert_file();
 }
+
+bool tls_chain_is_trusted(const char *cert_file, const char *ca_file) {
+    SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
+    X509_STORE *roots = X509_STORE_new();
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    STACK_OF(X509) *intermediates = NULL;
+    const bool is_trusted =
+        ssl != NULL && roots != NULL && check != NULL &&
+        SSL_CTX_use_certificate_chain_file(ssl, cert_file) == 1 &&
+        SSL_CTX_get0_chain_certs(ssl, &intermediates) == 1 &&
+        X509_STORE_load_locations(roots, ca_file, NULL) == 1 &&
+        X509_STORE_CTX_init(check, roots, SSL_CTX_get0_certificate(ssl), intermediates) == 1 &&
+        X509_STORE_CTX_set_default(check, "ssl_server") == 1 && X509_verify_cert(check) == 1;
+    X509_STORE_CTX_free(check);
+    X509_STORE_free(roots);
+    SSL_CTX_free(ssl);
+    ERR_clear_error();
+    return is_trusted;
+}

@@ -36,6 +36,8 @@ void tls_context_names(const struct tls_context *t, struct buf *out);
 
 /* The file with the system's CA certificates, for a library that does not look for it. Any thread. */
 const char *tls_system_ca_file(void);
+/* The server's chain in `cert_file` leads to a root in `ca_file`. False if either is unreadable. Any thread. */
+bool tls_chain_is_trusted(const char *cert_file, const char *ca_file);
 
 /* One connection's session. */
 struct tls;

@@ -156,6 +156,8 @@ class Transport:
                 self._tls = ssl.create_default_context(cafile=cacert)
             except OSError as error:
                 raise ValueError(f"cannot load the CA file {cacert}: {error}") from error
+            if cacert:  # the file need not hold a root, as in curl, Go and Java
+                self._tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         self.has_answered = False
         self._current = 0
         self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in self.nodes]

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TLSSocket } from 'node:tls';
+import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { NixieError } from './errors.js';
 import { lookup, prefetchAddresses } from './lookup.js';
 import type { ConnectionOptions } from './options.js';
@@ -64,6 +64,12 @@ function readText(file: string | undefined): string | undefined {
   return file ? readFileSync(file, 'utf8').trim() : undefined;
 }
 
+/** The file need not hold a root, as in curl, Go and Java. Node.js ignores that option before 20.18 and 22.9. */
+function readTrust(file: string | undefined): SecureContextOptions {
+  const ca = readText(file);
+  return ca ? { ca, allowPartialTrustChain: true } : {};
+}
+
 export function encodeQueue(queue: string): string {
   if (queue === '') throw new NixieError('the queue name is empty', { status: 422, transient: false });
   return encodeURIComponent(queue);
@@ -83,7 +89,7 @@ export class Connection {
   readonly timeoutMs: number;
   readonly retryMs: number;
   readonly #nodes: Node[];
-  readonly #ca: string | undefined;
+  readonly #trust: SecureContextOptions;
   readonly #readToken: () => string | undefined;
   #authorization: Record<string, string>;
   #current = 0;
@@ -98,11 +104,11 @@ export class Connection {
     // `nixie try` sets this variable. Its server has no token and no TLS.
     if (env.NIXIE_TRY_SERVER) options = { server: env.NIXIE_TRY_SERVER, token: '', cacert: '' };
     const server = options.server ?? (env.NIXIE_SERVER || '127.0.0.1:8072');
-    this.#ca = readText(options.cacert ?? env.NIXIE_CACERT);
+    this.#trust = readTrust(options.cacert ?? env.NIXIE_CACERT);
     const agent = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, lookup };
     this.#nodes = (typeof server === 'string' ? server.split(',') : server).map((address) => {
       const url = parseAddress(address.trim());
-      return { url, agent: url.protocol === 'https:' ? new https.Agent({ ...agent, ca: this.#ca }) : new http.Agent(agent) };
+      return { url, agent: url.protocol === 'https:' ? new https.Agent({ ...agent, ...this.#trust }) : new http.Agent(agent) };
     });
     if (this.#nodes.length === 0) throw new TypeError('the list of Nixie servers is empty');
     const token = options.token ?? (options.tokenFile ? undefined : env.NIXIE_TOKEN || undefined);
@@ -142,7 +148,7 @@ export class Connection {
       headers: { 'content-type': 'application/json', 'nixie-process': processId, ...this.#readAuthorization() },
       agent: false,
       lookup,
-      ca: this.#ca,
+      ...this.#trust,
     });
     return request.on('socket', (socket) => {
       socket.unref().once('connect', () => request.end(JSON.stringify({ local_port: socket.localPort })));

@@ -3,6 +3,7 @@
 #include "app/init/lines.h"
 #include "app/init/system.h"
 #include "doctor/doctor.h"
+#include "net/tls.h"
 
 #include <stdio.h>
 
@@ -47,6 +48,18 @@ static void print_first_worker(const struct setup *s, const char *program) {
     COMMAND("NIXIE_TOKEN_FILE=% % work jobs -- cat", token, program);
 }
 
+/* A running client keeps the certificates that it has read, and a renewal may change the intermediate, so roots are better than the
+ * server's chain. They are named, because Node.js and Java have their own, which lack a CA that was added to the system's. */
+static const char *choose_ca_file(const struct setup *s) {
+    /* Not every system has OpenSSL's default file. */
+    const char *const bundles[] = {tls_system_ca_file(), "/etc/ssl/certs/ca-certificates.crt"};
+    for (size_t i = 0; i < sizeof bundles / sizeof *bundles; i++) {
+        if (bundles[i][0] == '/' && tls_chain_is_trusted(s->tls_cert, bundles[i]))
+            return bundles[i];
+    }
+    return s->tls_cert;
+}
+
 void next_steps_print_new(const struct setup *s, const char *program) {
     if (s->is_system) {
         puts("\nThe service nixie is running. In a root shell, use the administrator's token:\n");
@@ -57,7 +70,7 @@ void next_steps_print_new(const struct setup *s, const char *program) {
     }
     if (s->url[0] != '\0')
         COMMAND("export NIXIE_TOKEN_FILE=% NIXIE_SERVER=% NIXIE_CACERT=%", s->token, s->url,
-                s->tls_cert);
+                choose_ca_file(s));
     else
         COMMAND("export NIXIE_TOKEN_FILE=%", s->token);
     if (s->pager != NULL || s->chat != NULL) {

@@ -13,6 +13,7 @@ import pytest
 
 from lib import runbook
 from lib.alert_receiver import Receiver
+from lib.certificates import authority, issue
 from lib.client import Client
 from lib.collector import certificate
 from lib.observe import eventually
@@ -191,6 +192,16 @@ def test_a_renewed_certificate_is_reached_through_its_link(tmp_path: pathlib.Pat
     settings = written_settings(tmp_path / "nixie.conf")
     assert (settings["tls-cert"], settings["desk-url"]) == (f"{tmp_path}/live.crt", "https://a.example.com:8072")
     assert effective_settings("--config", tmp_path / "nixie.conf")
+
+
+@pytest.mark.parametrize("roots", ["own", "other", "intermediate", "missing"])
+def test_clients_get_the_systems_roots_only_if_those_verify_the_chain(tmp_path: pathlib.Path, roots: str) -> None:
+    intermediate = authority(tmp_path / "intermediate", authority(tmp_path / "own"))
+    served = issue(tmp_path / "served", issuer=intermediate)
+    authority(tmp_path / "other")
+    bundle = tmp_path / roots / "fullchain.pem"
+    done = run("init", tmp_path / "site", "--tls-cert", served.chain, "--tls-key", served.key, env={"SSL_CERT_FILE": str(bundle)})
+    assert f" NIXIE_CACERT={bundle if roots == 'own' else served.chain}\n" in done.stdout
 
 
 def test_a_failed_write_leaves_nothing(tmp_path: pathlib.Path) -> None:
