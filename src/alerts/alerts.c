@@ -3,6 +3,7 @@
 #include "alerts/digest.h"
 #include "alerts/kinds.h"
 #include "alerts/post.h"
+#include "alerts/queue_test.h"
 #include "alerts/redelivery.h"
 #include "alerts/server.h"
 #include "alerts/unseen_failures.h"
@@ -173,7 +174,7 @@ static struct watch *add_with_default(struct alerts *a, const struct queue_view 
 }
 
 /* After a restart, a queue under the default has no watch if only its undelivered alerts remain. */
-static const struct watch *find_for_post(void *ctx, struct span queue) {
+static struct watch *find_for_post(void *ctx, struct span queue) {
     struct alerts *a = ctx;
     if (queue.n == 0)
         return server_alerts_watch(a->server);
@@ -195,7 +196,7 @@ static const struct alert *find_for_test(void *ctx, uint64_t message_id, uint64_
     const struct alert_list *const lists[] = {a->defaults, server_alerts_watch(a->server)->alerts};
     for (size_t k = 0; resolves && k < sizeof lists / sizeof *lists; k++) {
         for (size_t i = 0; i < lists[k]->count; i++) {
-            if (lists[k]->receivers[i] == receiver && lists[k]->items[i].format == ALERT_PAGERDUTY)
+            if (lists[k]->receivers[i] == receiver)
                 return &lists[k]->items[i];
         }
     }
@@ -576,7 +577,7 @@ const char *alerts_test(struct alerts *a, struct span queue, struct span alerts,
         const int64_t now = service_now(a->service);
         buf_clear(&a->body);
         watch_write_test(queue, list->items[index].kind, a->service->desk_url, now, &a->body);
-        if (!alerts_post_test(a->post, &list->items[index], hash64(queue, ~(uint64_t)now),
+        if (!queue_test_start(a->post, &list->items[index], hash64(queue, ~(uint64_t)now),
                               buf_span(&a->body), done, ctx))
             refusal = "the URL is invalid";
     }

@@ -34,9 +34,17 @@ void alert_call_add_headers(struct service *s, struct webhook_call *call, const 
     }
 }
 
+const char *alert_call_error_class(const struct webhook_call *call) {
+    return call->result.is_cancelled ? "Cancelled" : call->result.error_class;
+}
+
 void alert_call_describe_failure(const struct webhook_call *call,
                                  char ret[static ALERT_ERROR_SIZE]) {
     const struct webhook_result *r = &call->result;
+    if (r->is_cancelled) {
+        snprintf(ret, ALERT_ERROR_SIZE, "the server stopped or reloaded its settings");
+        return;
+    }
     struct json_error unused;
     struct json *reply = json_parse_lossy(buf_span(&r->body), &unused),
                 *request = json_parse(buf_span(&call->body), &unused);

@@ -11,6 +11,8 @@ struct webhook_call;
 /* Signs the call's body, which must be complete. */
 void alert_call_add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
                             uint64_t message_id);
-/* The error of a failed call, with the receiver's own text. */
+/* Empty after a success. */
+const char *alert_call_error_class(const struct webhook_call *call);
+/* The error of a failed or cancelled call, with the receiver's own text. */
 void alert_call_describe_failure(const struct webhook_call *call,
                                  char ret[static ALERT_ERROR_SIZE]);

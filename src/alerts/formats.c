@@ -1,5 +1,6 @@
 #include "alerts/formats.h"
 
+#include "alerts/state.h"
 #include "base/json_member.h"
 
 #include <inttypes.h>
@@ -365,11 +366,9 @@ static void pagerduty_link(struct json_writer *w, struct span link, const char *
 
 static void write_pagerduty(struct json_writer *w, const struct alert_event *event,
                             const struct json *document, const struct content *c) {
-    char text[32];
-    snprintf(text, sizeof text, "nixie-%016" PRIx64, event->incident);
     member_put_text(w, "routing_key", span_str(event->alert->routing_key));
     member_put_text(w, "event_action", span_str(event->resolves ? "resolve" : "trigger"));
-    member_put_text(w, "dedup_key", span_str(text));
+    member_put_text(w, "dedup_key", span_str(incident_key_of(event->incident).text));
     if (event->resolves)
         return;
     json_name(w, "payload");
@@ -387,6 +386,7 @@ static void write_pagerduty(struct json_writer *w, const struct alert_event *eve
     begin_array(w, "links");
     pagerduty_link(w, c->link, "Open in Nixie");
     for (size_t i = 0; i < c->count; i++) {
+        char text[32];
         snprintf(text, sizeof text, "Cause %zu", i + 1);
         if (!span_equal(c->causes[i].link, c->link))
             pagerduty_link(w, c->causes[i].link, text);

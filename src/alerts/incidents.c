@@ -13,6 +13,19 @@ bool incident_belongs_to(const struct incident *incident, const struct watch *w,
            incident->receiver == w->alerts->receivers[i] && !incident->is_approval;
 }
 
+/* A page that was never sent has no recovery, so it does not count. */
+bool incident_is_last(struct incident_context all, const struct incident *x) {
+    for (size_t k = 0; k < all.count; k++) {
+        const struct alert_state *state = &all.watches[k]->state;
+        for (const struct incident *y = state->incidents; y < state->incidents + state->count;
+             y++) {
+            if (y->id == x->id && y != x && (y->kind != ALERT_OBJECTIVE || y->until != 0))
+                return false;
+        }
+    }
+    return true;
+}
+
 /* The errors that an alert reports, independently of its queue. */
 static struct error_set errors_of(const struct watch *w, enum alert_kind kind,
                                   struct span document) {

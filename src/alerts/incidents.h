@@ -17,6 +17,8 @@ struct incident_context {
 };
 
 bool incident_belongs_to(const struct incident *incident, const struct watch *w, size_t i);
+/* True if no other subject, in any queue, keeps the incident open. */
+bool incident_is_last(struct incident_context all, const struct incident *x);
 
 /* The parts of one alert's incidents in its queue. */
 struct incident_parts {

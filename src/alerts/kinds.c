@@ -178,7 +178,7 @@ static bool write_page(struct notifier *n, size_t i, const struct incident *x, s
     if (objective_page_state(n->watch, n->all.engine, x) == PAGE_OPEN)
         objective_write_page(n->watch, n->all.engine, i, q, x, n->now, body);
     else
-        objective_write_end(n->watch, n->all.engine, i, q, x, false, n->now, body);
+        objective_write_end(n->watch, n->all, i, q, x, false, n->now, body);
     return true;
 }
 
@@ -186,8 +186,16 @@ static void on_page_sent(struct notifier *n, struct incident *x) {
     objective_note_sent(n->watch, n->all.engine, x);
 }
 
+/* In the format `json`, the end of a merged page would read as a recovery. It therefore waits for the page that continues it, as long
+ * as the queue's record has room. */
+static bool keeps_merged_pages(struct watch *w, size_t i) {
+    return w->alerts->items[i].format == ALERT_JSON &&
+           incident_parts_of(w, i).count <= PARTS_PER_ALERT_MAX - INCIDENTS_PER_ALERT_MAX;
+}
+
 static bool page_persists(struct notifier *n, size_t i, struct incident *x) {
-    return objective_page_state(n->watch, n->all.engine, x) == PAGE_OPEN ||
+    const enum page_state state = objective_page_state(n->watch, n->all.engine, x);
+    return state == PAGE_OPEN || (state == PAGE_MERGED && keeps_merged_pages(n->watch, i)) ||
            ((x->until == 0 || n->now - x->until < MISSED_PAGE_MS) &&
             objective_was_missed(n->watch, i, n->all.engine, x, n->now));
 }
@@ -196,7 +204,12 @@ static bool write_page_recovery(struct notifier *n, size_t i, const struct incid
                                 struct buf *body) {
     if (objective_page_state(n->watch, n->all.engine, x) != PAGE_ENDED)
         return false;
-    objective_write_end(n->watch, n->all.engine, i, &n->queue, x, true, n->now, body);
+    objective_write_end(n->watch, n->all, i, &n->queue, x, true, n->now, body);
+    return true;
+}
+
+static bool write_page_closure(struct notifier *n, const struct incident *x, struct buf *body) {
+    objective_write_closure(n->watch, n->all, notifier_queue(n), x, n->now, body);
     return true;
 }
 
@@ -256,6 +269,7 @@ static const struct notification_kind objective = {
     .subjects = {open_pages, must_send_page, write_page, on_page_sent, open_snoozed_pages},
     .persists = page_persists,
     .write_recovery = write_page_recovery,
+    .write_closure = write_page_closure,
     .is_prompt = true,
     .is_reviewed_first = true,
     .repeats_on_return = true,

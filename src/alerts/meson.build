@@ -13,6 +13,7 @@ core_sources += files(
   'order.c',
   'paging.c',
   'post.c',
+  'queue_test.c',
   'reachability.c',
   'redelivery.c',
   'routing.c',

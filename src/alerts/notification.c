@@ -5,8 +5,6 @@
 #include "base/logging.h"
 #include "engine/alert_state.h"
 
-#include <inttypes.h>
-
 enum notification_state {
     NOTIFICATION_DUE,
     NOTIFICATION_SENT,
@@ -142,22 +140,16 @@ void notifications_send(struct notifier *n, const struct notification_kind *kind
 
 /* -- clearing and resolved ------------------------------------------------------------------- */
 
-/* True if another subject, in any queue, keeps the incident open. */
-static bool is_shared(const struct notifier *n, const struct incident *x) {
-    for (size_t k = 0; k < n->all.count; k++) {
-        const struct alert_state *state = &n->all.watches[k]->state;
-        for (size_t m = 0; m < state->count; m++) {
-            if (state->incidents[m].id == x->id && &state->incidents[m] != x)
-                return true;
-        }
-    }
-    return false;
+/* True if the receiver keeps an incident of this kind open until it is told of its end. */
+static bool has_incidents(const struct notification_kind *kind, const struct alert *alert) {
+    return alert->format == ALERT_PAGERDUTY ||
+           (alert->format == ALERT_JSON && kind->write_closure != NULL);
 }
 
-/* This and the next function return false if they must be tried again. */
+/* These functions return false if they must be tried again. */
 static bool resolve_in_pagerduty(struct notifier *n, const struct notification_kind *kind,
                                  const struct alert *alert, const struct incident *x) {
-    if (alert->format != ALERT_PAGERDUTY || is_shared(n, x) || (x->is_snoozed && x->until == 0))
+    if (!incident_is_last(n->all, x) || (x->is_snoozed && x->until == 0))
         return true;
     struct alert_route route = {.incident = x->id, .resolves = true};
     struct buf body = {.max = ALERT_BODY_MAX};
@@ -177,29 +169,46 @@ static bool resolve_in_pagerduty(struct notifier *n, const struct notification_k
     return is_stored;
 }
 
-static bool send_recovery(struct notifier *n, const struct notification_kind *kind, size_t i,
-                          const struct incident *x) {
-    const struct alert *alert = &n->watch->alerts->items[i];
+/* Ends an incident whose subject has not recovered, for the receivers that keep incidents open. */
+static bool close_incident(struct notifier *n, const struct notification_kind *kind,
+                           const struct alert *alert, const struct incident *x) {
     if (alert->format == ALERT_PAGERDUTY)
         return resolve_in_pagerduty(n, kind, alert, x);
-    const struct alert_route route = {.resolves = true, .problem = subject_of(kind, x)};
+    const struct alert_route route = {
+        .resolves = true, .outlives_alert = true, .problem = subject_of(kind, x)};
     struct buf body = {.max = ALERT_BODY_MAX};
-    const bool is_done = x->until == 0 || kind->write_recovery == NULL ||
-                         !kind->write_recovery(n, i, x, &body) ||
+    const bool is_done = !has_incidents(kind, alert) || x->until == 0 ||
+                         !kind->write_closure(n, x, &body) ||
                          enqueue(n, alert, route, buf_span(&body)) != 0;
     buf_release(&body);
     return is_done;
 }
 
-/* For an incident whose alert or queue is gone. */
+static bool send_recovery(struct notifier *n, const struct notification_kind *kind, size_t i,
+                          const struct incident *x) {
+    const struct alert *alert = &n->watch->alerts->items[i];
+    const struct alert_route route = {.resolves = true, .problem = subject_of(kind, x)};
+    struct buf body = {.max = ALERT_BODY_MAX};
+    const bool has_document = alert->format != ALERT_PAGERDUTY && x->until != 0 &&
+                              kind->write_recovery != NULL && kind->write_recovery(n, i, x, &body);
+    const bool is_done = has_document ? enqueue(n, alert, route, buf_span(&body)) != 0
+                                      : close_incident(n, kind, alert, x);
+    buf_release(&body);
+    return is_done;
+}
+
+/* For an incident whose alert or queue is gone. `receiver` is NULL if it is not known any more. */
 static enum notification_state end_orphan(struct notifier *n, const struct notification_kind *kind,
                                           const struct alert *receiver, const struct incident *x) {
-    if (receiver == NULL)
-        log_warn("the alert of the incident nixie-%016" PRIx64
-                 " is gone: if it is open in PagerDuty, resolve it there",
-                 x->id);
-    return receiver == NULL || resolve_in_pagerduty(n, kind, receiver, x) ? NOTIFICATION_RESOLVED
-                                                                          : NOTIFICATION_CLEARING;
+    if (receiver == NULL) {
+        log_warn(
+            "the alert of the incident %s is gone: if it is open at your pager, resolve it there",
+            incident_key_of(x->id).text);
+        return NOTIFICATION_RESOLVED;
+    }
+    if (has_incidents(kind, receiver))
+        alerts_post_retire(n->all.post, receiver);
+    return close_incident(n, kind, receiver, x) ? NOTIFICATION_RESOLVED : NOTIFICATION_CLEARING;
 }
 
 static enum notification_state advance(struct notifier *n, const struct notification_kind *kind,
@@ -218,7 +227,7 @@ static enum notification_state advance(struct notifier *n, const struct notifica
     }
     const bool is_of_queue = watch_name(w).n > 0;
     if (is_of_queue && notifier_queue(n) == NULL)
-        return end_orphan(n, kind, NULL, x);
+        return end_orphan(n, kind, &w->alerts->items[i], x);
     if (x->clear_since == 0 || x->clear_since > n->now)
         x->clear_since = n->now;
     if (n->now - x->clear_since < kind->clear_ms)
@@ -251,9 +260,6 @@ void notification_retire(struct notifier *n, const struct notification_kind *kin
     const int i = alert_list_find(w->alerts, x->kind, x->receiver);
     if (i < 0 || alert_list_find(next, x->kind, x->receiver) >= 0)
         return;
-    const struct alert *alert = &w->alerts->items[i];
-    if (alert->format == ALERT_PAGERDUTY)
-        alerts_post_retire(n->all.post, alert);
-    if (resolve_in_pagerduty(n, kind, alert, x))
+    if (end_orphan(n, kind, &w->alerts->items[i], x) == NOTIFICATION_RESOLVED)
         alert_state_remove(&w->state, index);
 }

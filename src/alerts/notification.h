@@ -54,9 +54,12 @@ struct notification_kind {
         void (*open_snoozed)(struct notifier *n, size_t i);
     } subjects;
     bool (*persists)(struct notifier *n, size_t i, struct incident *x);
-    /* NULL, or false: only PagerDuty learns of the end. */
+    /* NULL, or false: the incident is closed without a recovery. */
     bool (*write_recovery)(struct notifier *n, size_t i, const struct incident *x,
                            struct buf *body);
+    /* Only for a kind whose documents have `incident.key`: the document that closes an incident in the format `json`. False if none is
+     * needed. */
+    bool (*write_closure)(struct notifier *n, const struct incident *x, struct buf *body);
     int64_t clear_ms;
     bool is_prompt;         /* it does not wait for its queue's place in the rotation */
     bool is_reviewed_first; /* nor does its recovery */
@@ -78,6 +81,6 @@ void notification_send(struct notifier *n, const struct notification_kind *kind,
 
 /* These take the index of an incident, and may remove it. The first then returns true. */
 bool notification_review(struct notifier *n, const struct notification_kind *kind, size_t index);
-/* Ends it if `next` lacks its alert. Nothing has recovered, so only PagerDuty is informed. Call it before replacing the alerts. */
+/* Ends it if `next` lacks its alert. Nothing has recovered, so the incident is only closed. Call it before replacing the alerts. */
 void notification_retire(struct notifier *n, const struct notification_kind *kind, size_t index,
                          const struct alert_list *next);

@@ -16,28 +16,42 @@ static struct incident *find_part(const struct watch *w, size_t i, uint64_t page
     return NULL;
 }
 
-/* With `share_incidents`, queues share the page of an error, and that of lateness or of silence. A schedule is its queue's own. */
-static struct error_set subject_of(const struct objective_incident *incident) {
-    switch (incident_first_kind(incident)) {
-    case INCIDENT_DYING:
-    case INCIDENT_UNATTENDED:
-        return (struct error_set){.hashes = {incident->harm.error.title_hash}};
-    case INCIDENT_SCHEDULE:
-        return (struct error_set){.hashes = {incident->schedule}};
-    case INCIDENT_LATE:
-    case INCIDENT_SILENT:
-        break;
-    }
-    return (struct error_set){.hashes = {UINT64_MAX - incident_first_kind(incident)}};
+/* The subjects that are no error have the highest numbers. */
+#define SUBJECT_SILENCE (UINT64_MAX - INCIDENT_SILENT)
+#define SUBJECT_FINISHED_LATE (UINT64_MAX - INCIDENT_KIND_COUNT)
+#define SUBJECT_LATE(reason) (SUBJECT_FINISHED_LATE - 1 - (reason))
+
+/* The error that makes its messages late, or else the reason. 0 if there is an error, but it is not known. */
+static uint64_t late_subject(const struct incident_view *v) {
+    if (v->age_ms == 0 && v->drops.since == 0)
+        return SUBJECT_FINISHED_LATE;
+    if (v->late_reason != LATE_RETRYING && v->late_reason != LATE_FAILING)
+        return SUBJECT_LATE(v->late_reason);
+    return v->cause != 0 ? error_id_of(v->cause, v->title).title_hash : 0;
+}
+
+/* With `share_incidents`, queues share the page of one subject. A schedule is its queue's own. */
+static uint64_t subject_of(const struct watch *w, struct engine *e,
+                           const struct objective_incident *incident, int64_t now) {
+    if (incident_first_kind(incident) == INCIDENT_SCHEDULE)
+        return incident->schedule;
+    if (incident->kind == INCIDENT_SILENT)
+        return SUBJECT_SILENCE;
+    if (incident->kind != INCIDENT_LATE)
+        return incident->harm.error.title_hash;
+    const struct incident_view v = engine_incident(e, now, watch_name(w), incident);
+    return late_subject(&v);
 }
 
 void objective_open_pages(struct watch *w, size_t i, struct incident_context all, int64_t now) {
     const struct incident_list list = engine_incidents(all.engine, watch_name(w));
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
-        const struct incident part = {
-            .cause = x->page, .objective_kind = incident_first_kind(x), .errors = subject_of(x)};
-        if (find_part(w, i, x->page) == NULL)
-            incident_add_page(w, i, part, part.objective_kind != INCIDENT_SCHEDULE, all, now);
+        if (find_part(w, i, x->page) != NULL)
+            continue;
+        const struct incident part = {.cause = x->page,
+                                      .objective_kind = incident_first_kind(x),
+                                      .errors.hashes = {subject_of(w, all.engine, x, now)}};
+        incident_add_page(w, i, part, part.objective_kind != INCIDENT_SCHEDULE, all, now);
     }
 }
 
@@ -47,7 +61,7 @@ void objective_open_snoozed_pages(struct watch *w, size_t i, struct incident_con
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++) {
         const struct incident part = {.cause = x->page,
                                       .objective_kind = x->kind,
-                                      .errors = subject_of(x),
+                                      .errors.hashes = {x->harm.error.title_hash},
                                       .is_snoozed = true};
         if (x->kind == INCIDENT_DYING && find_part(w, i, x->page) == NULL &&
             incident_parts_of(w, i).count < PARTS_PER_ALERT_MAX)
@@ -95,10 +109,11 @@ enum page_state objective_page_state(const struct watch *w, const struct engine 
 
 /* -- documents --------------------------------------------------------------------------------- */
 
-static void begin_incident(struct json_writer *out, const struct incident *part) {
+static void begin_incident(struct json_writer *out, const struct incident *part, bool is_resolved) {
     json_begin(out, '{');
     member_put_number(out, "id", part->cause);
     member_put_text(out, "kind", span_str(incident_kind_name(part->objective_kind)));
+    incident_put_key(out, part->id, is_resolved);
 }
 
 /* The page's other incidents. */
@@ -163,7 +178,7 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
     buf_add_span(&summary, buf_span(&step));
     struct json_writer out;
     json_writer_init(&out, &incident);
-    begin_incident(&out, part);
+    begin_incident(&out, part, false);
     if (incident_objective_name(&v) != NULL)
         member_put_text(&out, "objective", span_str(incident_objective_name(&v)));
     incident_describe_end(&v, &end);
@@ -174,7 +189,7 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
                                           .state = incident_kind_state(part->objective_kind),
                                           .since = v.incident->opened_at,
                                           .incident = buf_span(&incident)};
-    watch_write_verdict(w, e, i, q, &c, &verdict, now, body);
+    watch_write_verdict(w, e, q, &c, &verdict, now, body);
     buf_release(&step);
     buf_release(&end);
     buf_release(&incident);
@@ -256,15 +271,34 @@ bool objective_was_missed(const struct watch *w, size_t i, struct engine *e,
     return subject.letters > 0;
 }
 
-void objective_write_end(const struct watch *w, struct engine *e, size_t i,
+/* Appends a document without causes. */
+static void write_plain(const struct watch *w, struct incident_context all,
+                        const struct queue_view *q, const struct incident *part,
+                        struct alert_verdict verdict, int64_t now, struct buf *body) {
+    struct buf incident = {.max = SIZE_MAX};
+    struct json_writer out;
+    json_writer_init(&out, &incident);
+    begin_incident(&out, part, verdict.state == HEALTH_HEALTHY && incident_is_last(all, part));
+    json_end(&out, '}');
+    verdict.incident = buf_span(&incident);
+    struct causes c;
+    alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
+    json_end(&c.w, ']');
+    watch_write_verdict(w, all.engine, q, &c, &verdict, now, body);
+    buf_release(&c.out);
+    buf_release(&incident);
+}
+
+void objective_write_end(const struct watch *w, struct incident_context all, size_t i,
                          const struct queue_view *q, const struct incident *part, bool is_recovery,
                          int64_t now, struct buf *body) {
+    struct engine *e = all.engine;
     struct ended_subject subject = {.engine = e,
                                     .hash = part->errors.hashes[0],
                                     .quotes_values = w->alerts->items[i].quotes_values,
                                     .name.max = SIZE_MAX};
     find_subject(w, e, part->objective_kind, now, &subject);
-    struct buf summary = {.max = SIZE_MAX}, incident = {.max = SIZE_MAX};
+    struct buf summary = {.max = SIZE_MAX};
     buf_add_span(&summary, watch_name(w));
     buf_add_str(&summary,
                 is_recovery ? " has recovered from " : " had an incident during its snooze: ");
@@ -279,20 +313,27 @@ void objective_write_end(const struct watch *w, struct engine *e, size_t i,
                    open == 1 ? "incident is" : "incidents are");
     if (!is_recovery)
         buf_add_str(&summary, ". Next: redrive or discard its letters");
-    struct json_writer out;
-    json_writer_init(&out, &incident);
-    begin_incident(&out, part);
-    json_end(&out, '}');
-    struct causes c;
-    alert_causes_init(&c, ALERT_OBJECTIVE, 0, now);
-    json_end(&c.w, ']');
     const struct alert_verdict verdict = {
         .summary = buf_span(&summary),
-        .state = is_recovery ? HEALTH_HEALTHY : incident_kind_state(part->objective_kind),
-        .incident = buf_span(&incident)};
-    watch_write_verdict(w, e, i, q, &c, &verdict, now, body);
-    buf_release(&c.out);
-    buf_release(&incident);
+        .state = is_recovery ? HEALTH_HEALTHY : incident_kind_state(part->objective_kind)};
+    write_plain(w, all, q, part, verdict, now, body);
     buf_release(&summary);
     buf_release(&subject.name);
+}
+
+void objective_write_closure(const struct watch *w, struct incident_context all,
+                             const struct queue_view *q, const struct incident *part, int64_t now,
+                             struct buf *body) {
+    const struct queue_view deleted = {.name = watch_name(w),
+                                       .texts = &(struct policy_texts){.owner = span_str("")}};
+    struct buf summary = {.max = SIZE_MAX};
+    buf_add_span(&summary, watch_name(w));
+    buf_printf(&summary, ": this page is closed without a recovery, because %s",
+               q == NULL ? "the queue was deleted"
+               : objective_page_state(w, all.engine, part) == PAGE_MERGED
+                   ? "an older page continues it"
+                   : "the queue's incidents no longer go to this receiver");
+    const struct alert_verdict verdict = {.summary = buf_span(&summary), .state = HEALTH_HEALTHY};
+    write_plain(w, all, q != NULL ? q : &deleted, part, verdict, now, body);
+    buf_release(&summary);
 }

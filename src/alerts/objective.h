@@ -29,6 +29,10 @@ enum page_state objective_page_state(const struct watch *w, const struct engine 
 bool objective_was_missed(const struct watch *w, size_t i, struct engine *e,
                           const struct incident *part, int64_t now);
 /* Appends its recovery, or else the report of such a page. */
-void objective_write_end(const struct watch *w, struct engine *e, size_t i,
+void objective_write_end(const struct watch *w, struct incident_context all, size_t i,
                          const struct queue_view *q, const struct incident *part, bool is_recovery,
                          int64_t now, struct buf *body);
+/* Appends the end of a page that has not recovered: it was merged, or its alert or its queue is gone. `q` is then NULL. */
+void objective_write_closure(const struct watch *w, struct incident_context all,
+                             const struct queue_view *q, const struct incident *part, int64_t now,
+                             struct buf *body);

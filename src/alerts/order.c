@@ -1,6 +1,7 @@
 #include "alerts/order.h"
 
 #include "alerts/alerts.h"
+#include "alerts/state.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/limits.h"
@@ -31,6 +32,13 @@ struct alert_position alert_position_of(uint64_t id, struct span headers, struct
             position.subject = hash64(member_text(members, names[i]), position.subject) | 1;
         struct json *root = document.n <= ALERT_BODY_MAX ? json_parse_container(document) : NULL;
         position.is_recovery = span_equal_str(member_text(root, "state"), "healthy");
+        const struct json *incident = json_get(root, "incident");
+        const uint64_t key = incident_key_parse(member_text(incident, "key"));
+        /* A page of any queue would reopen a shared key after its last recovery. */
+        if (kind == ALERT_OBJECTIVE && key != 0)
+            position.subject = key;
+        position.resolved_key =
+            position.is_recovery && member_is_true(incident, "resolved") ? key : 0;
         json_free(root);
     }
     json_free(members);

@@ -11,8 +11,9 @@ struct engine;
 struct alert_position {
     uint64_t id;
     uint64_t
-        subject; /* a hash of its receiver and its queue or problem; 0 if its order does not matter */
+        subject; /* its page's key, or a hash of its receiver and its queue or problem; 0 if its order does not matter */
     bool is_recovery;
+    uint64_t resolved_key; /* of a key's last recovery; otherwise 0 */
 };
 
 struct alert_order {

@@ -18,7 +18,6 @@
 #include "service/dispatcher.h"
 #include "service/service.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +40,6 @@
 #define RETIRED_MAX 64
 #define DISTRUSTED_MAX 8
 #define TEST_KIND "test"
-#define CANCELLATION "the server stopped or reloaded its settings"
 
 /* A destination that has claimed alerts, or that has asked for a pause. */
 struct receiver {
@@ -107,14 +105,14 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     buf_init(&headers, HEADERS_BYTES_MAX);
     json_writer_init(&w, &headers);
     json_begin(&w, '{');
-    if (alert->format == ALERT_JSON && !route->is_default)
+    if (alert->format == ALERT_JSON && !route->is_default && !route->outlives_alert)
         member_put_text(&w, "url", span_str(alert->url));
     else
         alert_id_put(&w, "receiver", alert_receiver_id(alert));
-    if (route->incident != 0) {
+    if (route->incident != 0)
         alert_id_put(&w, "incident", route->incident);
+    if (route->incident != 0 || route->outlives_alert)
         member_put_text(&w, "action", span_str(route->resolves ? "resolve" : "trigger"));
-    }
     if (route->problem != 0)
         alert_id_put(&w, "problem", route->problem);
     if (route->is_notice)
@@ -126,7 +124,7 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     json_end(&w, '}');
     const struct message_new item = {.payload = body,
                                      .headers = buf_span(&headers),
-                                     .delay_ms = -1,
+                                     .delay_ms = route->delay_ms > 0 ? route->delay_ms : -1,
                                      .ttl_ms = -1,
                                      .ignores_memory_max = true};
     const struct publish publish = {
@@ -219,10 +217,13 @@ static bool is_trusted(const struct alerts_post *p, const struct url_origin *ori
     return trusted_origins_contain(&p->trusted, origin);
 }
 
-/* The caller flushes the client. Returns false if the URL is invalid. */
-static bool add_call(struct alerts_post *p, struct webhook_call *call,
-                     void (*done)(struct webhook_call *), const struct alert_event *event,
-                     uint64_t message_id) {
+struct webhook_client *alerts_post_client(const struct alerts_post *p) {
+    return p->client;
+}
+
+bool alerts_post_add_call(struct alerts_post *p, struct webhook_call *call,
+                          void (*done)(struct webhook_call *), const struct alert_event *event,
+                          uint64_t message_id) {
     struct url_origin origin;
     if (!url_origin_parse(event->alert->url, &origin))
         return false;
@@ -244,15 +245,15 @@ static struct dispatch *backlog_at(const struct receiver *r, unsigned i) {
 
 /* Valid until the next call of the engine. */
 struct queued_alert {
-    struct alert_event event;  /* its `alert` is NULL if it is withdrawn */
-    const struct watch *watch; /* NULL for the resolution of a removed alert */
-    struct span queue;         /* of the watch, or empty */
+    struct alert_event event; /* its `alert` is NULL if it is withdrawn */
+    struct watch *watch;      /* NULL for the resolution of a removed alert */
+    struct span queue;        /* of the watch, or empty */
     uint64_t failures;
     bool is_redriven;
-    bool is_open; /* its subject has an incident with this alert */
+    const struct incident *open; /* that its subject has with this alert, or NULL */
 };
 
-static bool has_incident(const struct watch *w, const struct json *headers) {
+static const struct incident *find_incident(const struct watch *w, const struct json *headers) {
     const uint64_t problem = alert_id_get(headers, "problem");
     for (size_t k = 0; w != NULL && k < w->state.count; k++) {
         const struct incident *part = &w->state.incidents[k];
@@ -260,9 +261,9 @@ static bool has_incident(const struct watch *w, const struct json *headers) {
         if (i >= 0 && part->until != 0 &&
             (problem == 0 || part->cause == problem || part->id == problem) &&
             is_addressed(w, (size_t)i, headers))
-            return true;
+            return part;
     }
-    return false;
+    return NULL;
 }
 
 static struct queued_alert read_alert(const struct alerts_post *p, const struct dispatch *d) {
@@ -272,7 +273,7 @@ static struct queued_alert read_alert(const struct alerts_post *p, const struct 
         m.payload.n > ALERT_BODY_MAX)
         m = (struct message_view){0};
     struct json *headers = json_parse_stored(m.headers);
-    const struct watch *w = p->lookup.find(p->lookup.ctx, member_text(headers, "queue"));
+    struct watch *w = p->lookup.find(p->lookup.ctx, member_text(headers, "queue"));
     struct alert_event event = {.document = m.payload,
                                 .incident = alert_id_get(headers, "incident"),
                                 .resolves =
@@ -281,10 +282,10 @@ static struct queued_alert read_alert(const struct alerts_post *p, const struct 
                       ? p->lookup.find_test(p->lookup.ctx, dispatch_message_id(d),
                                             alert_id_get(headers, "receiver"), event.resolves)
                       : find_alert(p, w, headers, event.resolves);
-    const bool is_open = has_incident(w, headers);
+    const struct incident *open = find_incident(w, headers);
     json_free(headers);
     const struct span queue = w != NULL ? watch_name(w) : span_of(NULL, 0);
-    return (struct queued_alert){event, w, queue, m.retry_count, m.redrive_count > 0, is_open};
+    return (struct queued_alert){event, w, queue, m.retry_count, m.redrive_count > 0, open};
 }
 
 static bool forms_digest(const struct receiver *r, const struct alert *alert) {
@@ -343,8 +344,8 @@ static bool send_first(struct receiver *r, struct queued_alert first) {
     struct buf document = {.max = SIZE_MAX};
     const unsigned count = write_document(r, first.event.alert, &document);
     first.event.document = buf_span(&document);
-    const bool is_added = add_call(r->post, &r->call, on_call_done, &first.event,
-                                   dispatch_message_id(backlog_at(r, 0)));
+    const bool is_added = alerts_post_add_call(r->post, &r->call, on_call_done, &first.event,
+                                               dispatch_message_id(backlog_at(r, 0)));
     r->sending = is_added ? count : 0;
     r->is_resolving = first.event.resolves;
     r->identity = failing_receiver_of(first.event.alert, first.queue);
@@ -395,18 +396,28 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
     return false;
 }
 
+/* The receiver does not get this key's recovery, so the key ends with the incident that has replaced it. */
+static void keep_key_open(const struct queued_alert *recovery, uint64_t key) {
+    struct incident part = *recovery->open;
+    part.id = key;
+    (void)alert_state_add(&recovery->watch->state, part);
+}
+
 /* Completes the dispatch and returns true if the alert must not be sent now. */
 static bool withhold(struct alerts_post *p, const struct claimed_alert *a) {
     if (a->position.subject == 0)
         return false;
     const struct queued_alert queued = read_alert(p, a->dispatch);
     const bool is_recovery = a->position.is_recovery;
-    const bool is_outdated = is_recovery ? queued.is_open : queued.is_redriven && !queued.is_open;
+    const bool is_outdated =
+        is_recovery ? queued.open != NULL : queued.is_redriven && queued.open == NULL;
     if (queued.event.alert == NULL)
         return false;
     const struct alert_opposites opposites =
         alert_order_opposites(&p->order, a->position, service_now(p->service));
     if (is_outdated && !opposites.has_later) {
+        if (a->position.resolved_key != 0 && queued.event.alert->format == ALERT_JSON)
+            keep_key_open(&queued, a->position.resolved_key);
         alert_order_remove(&p->order, a->position);
         dispatch_complete(a->dispatch,
                           &(struct dispatch_outcome){
@@ -498,11 +509,9 @@ static void fail_call(struct receiver *r) {
 static bool finish_test_call(struct receiver *r) {
     struct alerts_post *p = r->post;
     struct dispatch *d = backlog_at(r, 0);
-    const struct webhook_result *result = &r->call.result;
-    const char *error_class = result->is_cancelled ? "Cancelled" : result->error_class;
-    char error[ALERT_ERROR_SIZE] = CANCELLATION;
-    if (!result->is_cancelled)
-        alert_call_describe_failure(&r->call, error);
+    const char *error_class = alert_call_error_class(&r->call);
+    char error[ALERT_ERROR_SIZE];
+    alert_call_describe_failure(&r->call, error);
     p->lookup.record_test(p->lookup.ctx, dispatch_message_id(d), error_class, error);
     if (error_class[0] == '\0' || r->is_resolving)
         return false;
@@ -594,51 +603,6 @@ static void flush_alerts(void *ctx) {
 
 static void on_retry(struct loop_timer *t) {
     flush_alerts(t);
-}
-
-/* -- tests ----------------------------------------------------------------------------------- */
-
-struct test {
-    struct webhook_call call; /* first */
-    struct alerts_post *post;
-    struct alert alert;
-    struct alert_event event;
-    alerts_tested *done;
-    void *ctx;
-};
-
-static void on_test_done(struct webhook_call *call) {
-    struct test *t = (struct test *)call;
-    const struct webhook_result *r = &call->result;
-    const bool has_failed = r->is_cancelled || r->error_class[0] != '\0';
-    if (!has_failed && t->alert.format == ALERT_PAGERDUTY && !t->event.resolves) {
-        webhook_call_release(call);
-        t->event.resolves = true;
-        bool is_added = add_call(t->post, call, on_test_done, &t->event, 0);
-        assert(is_added); /* the URL is the same */
-        return;
-    }
-    char error[ALERT_ERROR_SIZE] = CANCELLATION;
-    if (!r->is_cancelled)
-        alert_call_describe_failure(call, error);
-    t->done(t->ctx, r->status, span_str(r->is_cancelled ? "Cancelled" : r->error_class),
-            span_str(has_failed ? error : ""));
-    webhook_call_release(call);
-    free(t);
-}
-
-bool alerts_post_test(struct alerts_post *p, const struct alert *alert, uint64_t incident,
-                      struct span body, alerts_tested *done, void *ctx) {
-    struct test *t = mem_alloc(sizeof *t);
-    *t = (struct test){.post = p, .alert = *alert, .done = done, .ctx = ctx};
-    t->event = (struct alert_event){.alert = &t->alert, .document = body, .incident = incident};
-    if (!add_call(p, &t->call, on_test_done, &t->event, 0)) {
-        free(t);
-        return false;
-    }
-    t->event.document = span_of(NULL, 0);
-    webhook_client_flush(p->client);
-    return true;
 }
 
 /* -- life cycle ------------------------------------------------------------------------------ */

@@ -3,7 +3,8 @@
  *
  * A message's payload is the alert as a JSON document, which triggers.h completes and formats.h translates at delivery.
  * Its headers are kind, queue, and either url or, if the destination is a secret, receiver.
- * Those for PagerDuty add incident and action. Those about the server or an objective add problem; the queue of the former is empty.
+ * Those for PagerDuty add incident and action, and the others that outlive their alert add action.
+ * Those about the server or an objective add problem; the queue of the former is empty.
  * A message is sent only while the queue has such an alert. Credentials are looked up then, so that no message holds
  * one and nothing else put into that queue is ever sent. */
 #pragma once
@@ -14,12 +15,15 @@
 
 #define ALERT_RAISE_AGAIN_MS 3600000 /* an alert for a refused address dies at once */
 
+struct alert_event;
 struct service;
+struct webhook_call;
+struct webhook_client;
 struct alerts_post;
 
 struct alerts_lookup {
     /* NULL if the queue has no alerts. Does not invalidate what the engine has returned. */
-    const struct watch *(*find)(void *ctx, struct span queue);
+    struct watch *(*find)(void *ctx, struct span queue);
     /* The receiver of a delivery test's message, or NULL if it must not be sent. `resolves` is that of struct alert_event. */
     const struct alert *(*find_test)(void *ctx, uint64_t message_id, uint64_t receiver,
                                      bool resolves);
@@ -32,6 +36,9 @@ struct alert_route {
     bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
+    bool
+        outlives_alert; /* a resolution that is sent even after its alert was removed, as those of PagerDuty are */
+    int64_t delay_ms;
     bool
         is_notice; /* it has the header `notice`, and is no part of an incident, a wave or a digest */
     bool is_test; /* its header `kind` is "test" (delivery_test.h) */
@@ -60,9 +67,12 @@ const struct alert *alerts_post_find_retired(const struct alerts_post *p, uint64
 /* True if a message with these headers would still be sent. */
 bool alerts_post_has_receiver(const struct alerts_post *p, const struct json *headers);
 struct reachability *alerts_post_reachability(struct alerts_post *p);
-/* Sends one alert directly, and resolves its incident at once. Returns false if the URL is invalid. */
-bool alerts_post_test(struct alerts_post *p, const struct alert *alert, uint64_t incident,
-                      struct span body, alerts_tested *done, void *ctx);
+
+/* For calls without a message. The caller flushes the client. The second returns false if the URL is invalid. */
+struct webhook_client *alerts_post_client(const struct alerts_post *p);
+bool alerts_post_add_call(struct alerts_post *p, struct webhook_call *call,
+                          void (*done)(struct webhook_call *), const struct alert_event *event,
+                          uint64_t message_id);
 
 /* Reports finished calls to the dispatcher. */
 void alerts_post_turn(struct alerts_post *p);

@@ -101,10 +101,13 @@ static void put_alert(const struct json *receiver, enum alert_kind kind, bool is
         member_put_name(w, name);
         json_put_value(w, json_member_at(receiver, i));
     }
-    const bool is_pagerduty = span_equal_str(member_text(receiver, "format"), "pagerduty");
-    if (is_pagerduty && json_get(receiver, "url") == NULL)
+    const int format = json_get(receiver, "format") != NULL
+                           ? alert_format_parse(member_text(receiver, "format"))
+                           : ALERT_JSON;
+    if (format == ALERT_PAGERDUTY && json_get(receiver, "url") == NULL)
         member_put_text(w, "url", span_str(PAGERDUTY_URL));
-    if (is_pagerduty && kind == ALERT_OBJECTIVE && json_get(receiver, "share_incidents") == NULL) {
+    if ((format == ALERT_PAGERDUTY || format == ALERT_JSON) && kind == ALERT_OBJECTIVE &&
+        json_get(receiver, "share_incidents") == NULL) {
         json_name(w, "share_incidents");
         json_put_bool(w, true);
     }
@@ -123,7 +126,7 @@ static void add_single_alert(const struct json *receiver, enum alert_kind kind, 
 static struct alert alert_of(const struct json *receiver) {
     struct buf text = {.max = SIZE_MAX};
     struct alert alert;
-    add_single_alert(receiver, ALERT_UNHEALTHY, &text);
+    add_single_alert(receiver, ALERT_OBJECTIVE, &text);
     (void)alerts_read(buf_span(&text), &alert, 1);
     buf_release(&text);
     return alert;

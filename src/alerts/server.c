@@ -297,22 +297,43 @@ static void add_other_sources(struct server_alerts *s, const struct incident *x,
         buf_add_str(out, ")");
 }
 
-/* Without the member `queue`, the event stream does not take it for a queue's alert. */
-static void write_document(struct server_alerts *s, const struct incident *x, bool is_recovery,
-                           struct buf *out) {
+enum document_kind { DOCUMENT_PAGE, DOCUMENT_RECOVERY, DOCUMENT_CLOSURE };
+
+static void add_summary(struct server_alerts *s, const struct incident *x, enum document_kind kind,
+                        struct buf *out) {
     const struct problem *p = find_problem(s, x->cause);
-    struct buf text = {.max = SIZE_MAX};
-    buf_printf(&text, "Nixie on %s%s: ", s->host, is_recovery ? " has recovered" : "");
-    if (is_recovery && kinds[p->kind].noun != NULL)
-        buf_printf(&text, "%s %s ", kinds[p->kind].noun, p->subject);
-    if (!is_recovery && (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS)) {
-        buf_add_str(&text, p->subject); /* the doctor's text does not name it */
-        add_other_sources(s, x, &text);
-        buf_add_str(&text, ": ");
+    buf_printf(out, "Nixie on %s%s: ", s->host, kind == DOCUMENT_RECOVERY ? " has recovered" : "");
+    switch (kind) {
+    case DOCUMENT_PAGE:
+        if (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS) {
+            buf_add_str(out, p->subject); /* the doctor's text does not name it */
+            add_other_sources(s, x, out);
+            buf_add_str(out, ": ");
+        }
+        buf_add_str(out, p->fact);
+        return;
+    case DOCUMENT_RECOVERY:
+        if (kinds[p->kind].noun != NULL)
+            buf_printf(out, "%s %s ", kinds[p->kind].noun, p->subject);
+        buf_add_str(out, kinds[p->kind].recovery);
+        if (x->has_shared_page)
+            buf_add_str(out, ", nor are the others of its page");
+        return;
+    case DOCUMENT_CLOSURE:
+        buf_add_str(
+            out,
+            "this page is closed without a recovery, because the server's problems no longer go to this receiver");
+        return;
     }
-    buf_add_str(&text, is_recovery ? kinds[p->kind].recovery : p->fact);
-    if (is_recovery && x->has_shared_page)
-        buf_add_str(&text, ", nor are the others of its page");
+}
+
+/* Without the member `queue`, the event stream does not take it for a queue's alert. */
+static void write_document(struct server_alerts *s, const struct incident *x,
+                           enum document_kind kind, struct buf *out) {
+    const struct problem *p = find_problem(s, x->cause);
+    const bool is_recovery = kind != DOCUMENT_PAGE;
+    struct buf text = {.max = SIZE_MAX};
+    add_summary(s, x, kind, &text);
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
@@ -322,6 +343,10 @@ static void write_document(struct server_alerts *s, const struct incident *x, bo
     member_put_text(&w, "state", span_str(is_recovery ? "healthy" : "failing"));
     alert_put_time(&w, "at", service_now(s->service));
     member_put_text(&w, "summary", buf_span(&text));
+    json_name(&w, "incident");
+    json_begin(&w, '{');
+    incident_put_key(&w, x->id, is_recovery);
+    json_end(&w, '}');
     if (!is_recovery) {
         alert_put_time(&w, "since", p->since);
         member_put_text(&w, "code", span_str(p->code));
@@ -348,7 +373,7 @@ static bool must_send(struct notifier *n, size_t i, const struct incident *x, bo
 
 static bool write_page(struct notifier *n, size_t i, const struct incident *x, struct buf *body) {
     (void)i;
-    write_document(n->owner, x, false, body);
+    write_document(n->owner, x, DOCUMENT_PAGE, body);
     return true;
 }
 
@@ -358,22 +383,30 @@ static bool persists(struct notifier *n, size_t i, struct incident *x) {
     return p->is_found || p->is_within_margin || is_unexamined(n->owner, p);
 }
 
+/* The last source of a shared page reports its end. */
+static bool write_end(struct notifier *n, const struct incident *x, enum document_kind kind,
+                      struct buf *body) {
+    const bool is_last = incident_is_last(n->all, x);
+    if (is_last)
+        write_document(n->owner, x, kind, body);
+    return is_last;
+}
+
 static bool write_recovery(struct notifier *n, size_t i, const struct incident *x,
                            struct buf *body) {
     (void)i;
-    const struct alert_state *state = &n->watch->state;
-    for (const struct incident *y = state->incidents; y < state->incidents + state->count; y++) {
-        if (y != x && y->id == x->id) /* the last source of a page reports its recovery */
-            return false;
-    }
-    write_document(n->owner, x, true, body);
-    return true;
+    return write_end(n, x, DOCUMENT_RECOVERY, body);
+}
+
+static bool write_closure(struct notifier *n, const struct incident *x, struct buf *body) {
+    return write_end(n, x, DOCUMENT_CLOSURE, body);
 }
 
 static const struct notification_kind server_problem = {
     .subjects = {.must_send = must_send, .write = write_page},
     .persists = persists,
     .write_recovery = write_recovery,
+    .write_closure = write_closure,
     .clear_ms = MINUTE_MS,
     .names_subject = true,
     .resolves_with_recovery = true,
@@ -519,7 +552,7 @@ void server_alerts_free(struct server_alerts *s) {
     free(s);
 }
 
-const struct watch *server_alerts_watch(const struct server_alerts *s) {
+struct watch *server_alerts_watch(const struct server_alerts *s) {
     return s->watch;
 }
 

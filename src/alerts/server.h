@@ -15,7 +15,7 @@ void server_alerts_set_backup_interval(struct server_alerts *s, int64_t interval
 void server_alerts_free(struct server_alerts *s);
 
 /* The receivers and open incidents, as those of a queue with an empty name. */
-const struct watch *server_alerts_watch(const struct server_alerts *s);
+struct watch *server_alerts_watch(const struct server_alerts *s);
 const char *server_alerts_host(const struct server_alerts *s);
 struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s);
 /* Runs the checks, and raises the alerts and recoveries that are due. */

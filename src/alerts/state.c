@@ -15,6 +15,7 @@
 #include <sys/param.h>
 
 enum { ID_DIGITS = 16, SNAPSHOT_INTERVAL_MS = 15 * 1000 };
+#define KEY_PREFIX "nixie-"
 
 void alert_id_put(struct json_writer *w, const char *name, uint64_t id) {
     char text[ID_DIGITS + 1];
@@ -22,12 +23,32 @@ void alert_id_put(struct json_writer *w, const char *name, uint64_t id) {
     member_put_text(w, name, span_str(text));
 }
 
-uint64_t alert_id_get(const struct json *object, const char *name) {
-    const struct span digits = member_text(object, name);
+static uint64_t parse_id(struct span digits) {
     char text[ID_DIGITS + 1] = {0};
     if (digits.n == ID_DIGITS)
         memcpy(text, digits.p, ID_DIGITS);
     return strtoull(text, NULL, 16);
+}
+
+uint64_t alert_id_get(const struct json *object, const char *name) {
+    return parse_id(member_text(object, name));
+}
+
+struct incident_key incident_key_of(uint64_t id) {
+    struct incident_key key;
+    snprintf(key.text, sizeof key.text, KEY_PREFIX "%016" PRIx64, id);
+    return key;
+}
+
+uint64_t incident_key_parse(struct span text) {
+    const size_t n = strlen(KEY_PREFIX);
+    return span_starts_with(text, KEY_PREFIX) ? parse_id(span_of(text.p + n, text.n - n)) : 0;
+}
+
+void incident_put_key(struct json_writer *w, uint64_t id, bool is_resolved) {
+    member_put_text(w, "key", span_str(incident_key_of(id).text));
+    json_name(w, "resolved");
+    json_put_bool(w, is_resolved);
 }
 
 struct incident incident_read_common(const struct json *object) {

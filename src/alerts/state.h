@@ -83,6 +83,15 @@ const struct incident *alert_state_find(const struct alert_state *s, uint64_t id
 struct incident incident_read_common(const struct json *object);
 void incident_write_common(const struct incident *incident, struct json_writer *w);
 
+/* The id of an incident as its receiver knows it. */
+struct incident_key {
+    char text[sizeof "nixie-0123456789abcdef"];
+};
+struct incident_key incident_key_of(uint64_t id);
+uint64_t incident_key_parse(struct span text); /* 0 if it is no key */
+/* Writes the members `key` and `resolved` of a document's object `incident`. */
+void incident_put_key(struct json_writer *w, uint64_t id, bool is_resolved);
+
 /* The id of an incident or a receiver as a JSON member of 16 hexadecimal digits. A missing one reads as 0. */
 void alert_id_put(struct json_writer *w, const char *name, uint64_t id);
 uint64_t alert_id_get(const struct json *object, const char *name);

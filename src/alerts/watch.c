@@ -366,36 +366,34 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
 }
 
 /* The members that only some kinds have. */
-static void put_details(const struct watch *w, struct engine *e, const struct alert *a,
-                        const struct queue_view *q, const struct causes *c, int64_t now,
-                        struct json_writer *out) {
-    if (a->kind == ALERT_BREAKER_OPENED) {
+static void put_details(const struct watch *w, struct engine *e, const struct queue_view *q,
+                        const struct causes *c, int64_t now, struct json_writer *out) {
+    if (c->kind == ALERT_BREAKER_OPENED) {
         member_put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
         member_put_text(out, "breaker_cause",
                         slowdown_is_by_protect(&q->slowdown) ? q->slowdown.error
                                                              : q->breaker_cause);
         alert_causes_put_retrying(c, w, e, now, out);
-    } else if (a->kind == ALERT_WAITING) {
+    } else if (c->kind == ALERT_WAITING) {
         member_put_number(out, "ready", q->ready);
         alert_put_time(out, "oldest_ready", q->oldest_ready_at);
     } else if (c->is_approval) {
         json_name(out, "awaiting_approval");
         json_put_bool(out, true);
-    } else if (alert_is_about_source(a->kind)) {
+    } else if (alert_is_about_source(c->kind)) {
         source_alert_put_status(w->source, out);
     }
 }
 
-void watch_write_verdict(const struct watch *w, struct engine *e, size_t i,
-                         const struct queue_view *q, const struct causes *c,
-                         const struct alert_verdict *verdict, int64_t now, struct buf *body) {
-    const struct alert *a = &w->alerts->items[i];
+void watch_write_verdict(const struct watch *w, struct engine *e, const struct queue_view *q,
+                         const struct causes *c, const struct alert_verdict *verdict, int64_t now,
+                         struct buf *body) {
     struct json_writer writer, *out = &writer;
     json_writer_init(out, body);
     json_begin(out, '{');
-    member_put_text(out, "kind", span_str(alert_kind_name(a->kind)));
+    member_put_text(out, "kind", span_str(alert_kind_name(c->kind)));
     member_put_text(out, "queue", watch_name(w));
-    if (c->n == 1 && (alert_is_about_causes(a->kind) || c->incident != 0))
+    if (c->n == 1 && (alert_is_about_causes(c->kind) || c->incident != 0))
         alert_put_link(out, w->desk_url, "cause", span_str(c->key));
     else
         alert_put_link(out, w->desk_url, "queue", watch_name(w));
@@ -410,7 +408,7 @@ void watch_write_verdict(const struct watch *w, struct engine *e, size_t i,
     alert_put_time(out, "oldest_death", q->oldest_death_at);
     alert_put_time(out, "soonest_expiry", q->soonest_expiry);
     member_put_number(out, "deaths_a_minute", deaths_a_minute(w));
-    if (alert_reports_recovery(a->kind)) {
+    if (alert_reports_recovery(c->kind)) {
         member_put_text(out, "state", span_str(health_state_name(verdict->state)));
         alert_put_time(out, "since", verdict->since);
     }
@@ -418,7 +416,7 @@ void watch_write_verdict(const struct watch *w, struct engine *e, size_t i,
         json_name(out, "incident");
         json_put_raw(out, verdict->incident);
     }
-    put_details(w, e, a, q, c, now, out);
+    put_details(w, e, q, c, now, out);
     member_put_number(out, "causes_total", c->n);
     json_name(out, "causes");
     json_put_raw(out, buf_span(&c->out));
@@ -438,7 +436,7 @@ static void write_body(const struct watch *w, struct engine *e, size_t i,
         say(&summary, w, a, q, c, now);
     const struct alert_verdict verdict = {
         .summary = buf_span(&summary), .state = health.state, .since = health.since};
-    watch_write_verdict(w, e, i, q, c, &verdict, now, body);
+    watch_write_verdict(w, e, q, c, &verdict, now, body);
     buf_release(&summary);
 }
 

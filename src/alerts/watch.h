@@ -118,10 +118,10 @@ struct alert_verdict {
     int64_t since;
     struct span incident; /* a JSON object, or empty */
 };
-/* Appends a document of alert i. */
-void watch_write_verdict(const struct watch *w, struct engine *e, size_t i,
-                         const struct queue_view *q, const struct causes *c,
-                         const struct alert_verdict *verdict, int64_t now, struct buf *body);
+/* Appends a document of the kind of `c`. */
+void watch_write_verdict(const struct watch *w, struct engine *e, const struct queue_view *q,
+                         const struct causes *c, const struct alert_verdict *verdict, int64_t now,
+                         struct buf *body);
 /* Whether the condition that alert i has reported as this incident still applies. Not for those two kinds, nor for ALERT_OBJECTIVE. */
 bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                     const struct incident *incident, struct stopped_jobs *stopped, int64_t now);

@@ -100,9 +100,10 @@ static void code_queue_additions(struct codec *c, struct record_queue *q) {
     bool has_format_6_alerts = c->out && alerts_need_format_6(q->texts.alerts);
     bool has_format_7_alerts =
         c->out && alerts_need_format_7(q->texts.alerts); /* likewise for 0.6 */
-    bool has_format_9_alerts = c->out && alerts_need_format_9(q->texts.alerts); /* and for 0.8 */
+    bool has_format_9_alerts = c->out && alerts_need_format_9(q->texts.alerts);   /* and for 0.8 */
+    bool has_format_11_alerts = c->out && alerts_need_format_11(q->texts.alerts); /* and for 0.10 */
     bool needs_alert_state = q->alert_state.n > 0 || has_retention_start || has_format_6_alerts ||
-                             has_format_7_alerts || has_format_9_alerts;
+                             has_format_7_alerts || has_format_9_alerts || has_format_11_alerts;
     bool needs_extensions = q->texts.extensions.n > 0 || change->is_pending || needs_alert_state;
     bool needs_extras = q->extras.n > 0 || needs_extensions;
     if (code_has_more(c, true))
@@ -129,7 +130,7 @@ static void code_queue_additions(struct codec *c, struct record_queue *q) {
         return;
     /* Without this part, the presence of the previous two implies the first two flags. */
     CODE_FLAGS(c, &change->is_pending, &change->is_superseded, &has_format_6_alerts,
-               &has_format_7_alerts, &has_format_9_alerts);
+               &has_format_7_alerts, &has_format_9_alerts, &has_format_11_alerts);
     code_data(c, &q->alert_state, 4);
     if (!code_has_more(c, has_retention_start))
         return;

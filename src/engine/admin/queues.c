@@ -125,6 +125,8 @@ static enum err check_config(const struct engine *e, const struct queue *q, stru
         return ERR_OLD_NODE;
     if (texts && !log_allows_format(e->log, 9) && alerts_need_format_9(texts->alerts))
         return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 11) && alerts_need_format_11(texts->alerts))
+        return ERR_OLD_NODE;
     const enum err err = q ? OK : check_new_queue(e, name);
     if (err != OK)
         return err;

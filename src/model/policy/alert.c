@@ -165,13 +165,14 @@ static void read_format(const struct fields *f, struct alert *a) {
     a->format = (enum alert_format)field_choice(f, "format", format_names, ALERT_JSON);
     if (a->format != ALERT_JSON)
         refuse_with_format(f, a->format, "secret");
-    if (a->format == ALERT_PAGERDUTY) {
+    if (a->format == ALERT_PAGERDUTY)
         read_routing_key(f, a->routing_key);
-        a->shares_incidents = field_bool(f, "share_incidents", false);
-    } else {
+    else
         refuse_with_format(f, a->format, "routing_key");
+    if (a->format == ALERT_SLACK || a->format == ALERT_TEAMS)
         refuse_with_format(f, a->format, "share_incidents");
-    }
+    else if (a->format == ALERT_PAGERDUTY || is_of(f, a->kind, ALERT_OBJECTIVE, "share_incidents"))
+        a->shares_incidents = field_bool(f, "share_incidents", false);
 }
 
 static void read_alert(const struct json *v, size_t number, struct field_errors *errors,
@@ -291,6 +292,19 @@ bool alerts_need_format_7(struct span stored) {
 
 bool alerts_need_format_9(struct span stored) {
     return contains(stored, "\"kind\":\"objective\"");
+}
+
+bool alerts_need_format_11(struct span stored) {
+    struct json *alerts =
+        contains(stored, "\"share_incidents\":") ? json_parse_stored(stored) : NULL;
+    bool is_found = false;
+    for (size_t i = 0; i < json_count(alerts); i++) {
+        const struct json *alert = json_at(alerts, i);
+        is_found |= json_get(alert, "share_incidents") != NULL &&
+                    alert_format_parse(member_text(alert, "format")) != ALERT_PAGERDUTY;
+    }
+    json_free(alerts);
+    return is_found;
 }
 
 static uint64_t digest(const struct span *parts, size_t count) {

@@ -78,7 +78,7 @@ struct alert {
     uint8_t secret[ALERT_SECRET_MAX];
     size_t secret_bytes;   /* 0 = what is sent is not signed */
     int64_t repeat_ms;     /* what holds on is told again after so long */
-    bool shares_incidents; /* PagerDuty: with other queues that report the same error */
+    bool shares_incidents; /* with other queues that report the same error */
     bool quotes_values;    /* from messages, in triggers */
     /* of its kind; else 0 */
     bool reports_approvals; /* redrives that are held after a good sample */
@@ -103,6 +103,8 @@ bool alerts_need_format_6(struct span stored);
 bool alerts_need_format_7(struct span stored);
 /* The same for a kind that release 0.8 cannot read. */
 bool alerts_need_format_9(struct span stored);
+/* The same for `share_incidents` with the format `json`, which release 0.10 cannot read. Parses only a text with that member. */
+bool alerts_need_format_11(struct span stored);
 
 /* Identifies the alert's destination (format, URL and routing key) without revealing it. */
 uint64_t alert_receiver_id(const struct alert *a);

@@ -65,7 +65,8 @@ def test_a_late_message_pages_with_its_cause_and_again_when_it_dies_much_later(s
                                 "jobs has recovered from late messages; 1 dead letter remains; 1 other incident is open"]
     late, dying, recovery = site.documents()
     assert [d["state"] for d in (late, dying, recovery)] == ["stalled", "failing", "healthy"]
-    assert recovery["incident"] == {"id": late["incident"]["id"], "kind": "late"} and site.at_pagerduty() == [False, True]
+    assert recovery["incident"] == {"id": late["incident"]["id"], "kind": "late", "key": late["incident"]["key"], "resolved": True}
+    assert site.at_pagerduty() == [False, True]
 
 
 @pytest.mark.parametrize("options", [{}, {"priority": 3}, {"delay_seconds": 60}])
