@@ -56,7 +56,7 @@ MAY_INCLUDE = {
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
     "doctor/live": VERBS | {"base", "model", "diagnosis", "doctor", "credentials/cluster.h", "engine/damage.h",
                             "engine/upkeep.h", "log/log_damage.h", "net/forwarded.h", "net/refusals.h", "service/cluster.h",
-                            "service/identity.h", "service/service.h", "sources/runner/sources.h"},
+                            "service/identity.h", "service/service.h", "sources/runner/sources.h", "push/push.h"},
     "app": VERBS | LOG_MANAGEMENT | {
             "base", "model", "doctor/resources.h", "log", "net", "service", "replica", "alerts", "history", "http", "api", "desk", "cli",
             "backup", "outbound/proxy.h", "push", "sources",

@@ -43,7 +43,8 @@ struct alerts {
     uint64_t charged_bytes; /* of all watches */
     size_t next;            /* where the next look begins */
     int64_t look_at;        /* not before */
-    struct alert_list *defaults, *none;
+    struct alert_list *defaults, *external_defaults,
+        *none;              /* the first two as in struct alert_routing */
     int64_t defaults_since; /* 0: no sweep has applied them yet */
     struct buf swept_to;    /* the name of a queue */
     uint64_t cause_events;  /* engine_cause_event_count at `scanned_at` */
@@ -79,7 +80,7 @@ static size_t watch_bytes(const struct alerts *a, const struct watch *w) {
     const struct alert_list *l = w->alerts;
     const size_t list_bytes = sizeof *l + l->count * sizeof *l->items + l->text.n;
     return sizeof *w + w->state.count * sizeof(struct incident) +
-           (l == a->defaults ? 0 : list_bytes);
+           (l == a->defaults || l == a->external_defaults ? 0 : list_bytes);
 }
 
 static void set_charge(struct alerts *a, struct watch *w, size_t bytes) {
@@ -105,10 +106,14 @@ static bool has_default(const struct alerts *a, const struct queue_view *q) {
     return a->defaults->count > 0 && q->texts->alerts.n == 0 && may_inherit(q);
 }
 
+static struct alert_list *defaults_of(const struct alerts *a, const struct queue_view *q) {
+    return alerts_go_to_chat(a, q) ? a->external_defaults : a->defaults;
+}
+
 /* Appends the alerts that apply to the queue, and returns the inherited kinds. */
 static uint32_t add_effective(const struct alerts *a, const struct queue_view *q, struct buf *out) {
     if (a != NULL && may_inherit(q))
-        return alert_routing_effective(&a->routing, q->texts->alerts, out);
+        return alert_routing_effective(&a->routing, q->effective, out);
     buf_add_span(out, q->texts->alerts);
     return 0;
 }
@@ -149,11 +154,11 @@ static void update(struct alerts *a, struct watch *w, int64_t now) {
         w->inherited_kinds = UINT32_MAX;
     else
         w->inherited_kinds = exists ? add_effective(a, &q, &a->effective) : 0;
-    const struct span text = buf_span(is_default ? &a->defaults->text : &a->effective);
+    const struct span text = buf_span(is_default ? &defaults_of(a, &q)->text : &a->effective);
     if (w->alerts != a->none && span_equal(text, buf_span(&w->alerts->text)))
         return;
     struct alert_list *own = is_default ? NULL : alert_list_new(text);
-    struct alert_list *list = is_default ? a->defaults : own;
+    struct alert_list *list = is_default ? defaults_of(a, &q) : own;
     struct notifier n = notifier_of(a, w, NULL, now);
     for (size_t k = w->state.count; k-- > 0;)
         notification_retire(&n, kind_at(w, k), k, list);
@@ -167,7 +172,7 @@ static struct watch *add_with_default(struct alerts *a, const struct queue_view 
     struct watch *w = add(a, q);
     w->inherited_kinds = UINT32_MAX;
     if (a->defaults_since != 0) {
-        watch_set_alerts(w, a->defaults, a->defaults_since, 0);
+        watch_set_alerts(w, defaults_of(a, q), a->defaults_since, 0);
         watch_look(w, (struct deaths_sample){.at = now});
     }
     return w;
@@ -200,7 +205,7 @@ static const struct alert *find_for_test(void *ctx, uint64_t message_id, uint64_
                 return &lists[k]->items[i];
         }
     }
-    return NULL;
+    return resolves ? alerts_post_find_retired(a->post, receiver) : NULL;
 }
 
 static void record_for_test(void *ctx, uint64_t message_id, const char *error_class,
@@ -217,8 +222,9 @@ struct sweep {
 /* True if a default alert about work that has not died yet is due, or has to measure the backlog. */
 static bool needs_early_watch(const struct alerts *a, const struct queue_view *brief, int64_t now) {
     struct engine *e = a->service->engine;
-    for (size_t i = 0; i < a->defaults->count; i++) {
-        const struct alert *alert = &a->defaults->items[i];
+    const struct alert_list *defaults = defaults_of(a, brief);
+    for (size_t i = 0; i < defaults->count; i++) {
+        const struct alert *alert = &defaults->items[i];
         struct queue_view q;
         if (alert->kind == ALERT_FAILING && engine_failing_causes(e, now, brief->name) > 0)
             return true;
@@ -292,10 +298,11 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
     a->post =
         alerts_post_new(service, &a->routing,
                         (struct alerts_lookup){find_for_post, find_for_test, record_for_test, a});
-    a->test = delivery_test_new(service, a->post);
     a->server = server_alerts_new(service, a->post, &a->routing);
+    a->test = delivery_test_new(service, a->post);
     server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     a->defaults = alert_list_new(buf_span(&a->routing.queues));
+    a->external_defaults = alert_list_new(buf_span(&a->routing.external_queues));
     a->none = alert_list_new(span_of(NULL, 0));
     buf_init(&a->body, ALERT_BODY_MAX);
     buf_init(&a->effective, SIZE_MAX);
@@ -317,7 +324,9 @@ void alerts_configure(struct alerts *a, const struct alerts_settings *settings) 
         was_replaceable == a->routing.is_replaceable)
         return;
     alert_list_unref(a->defaults);
+    alert_list_unref(a->external_defaults);
     a->defaults = alert_list_new(defaults);
+    a->external_defaults = alert_list_new(buf_span(&a->routing.external_queues));
     a->defaults_since = a->look_at = 0;
 }
 
@@ -336,6 +345,7 @@ void alerts_free(struct alerts *a) {
     free(a->watches);
     hash_table_release(&a->by_name);
     alert_list_unref(a->defaults);
+    alert_list_unref(a->external_defaults);
     alert_list_unref(a->none);
     digest_schedule_release(&a->digests);
     buf_release(&a->swept_to);
@@ -517,11 +527,15 @@ void alerts_set_server_checks(struct alerts *a, struct server_checks checks) {
 
 void alerts_inherited_by(const struct alerts *a, const struct queue_view *q, struct buf *out) {
     if (a != NULL && may_inherit(q))
-        (void)alert_routing_inherited(&a->routing, q->texts->alerts, out);
+        (void)alert_routing_inherited(&a->routing, q->effective, out);
 }
 
 void alerts_applying_to(const struct alerts *a, const struct queue_view *q, struct buf *out) {
     (void)add_effective(a, q, out);
+}
+
+bool alerts_go_to_chat(const struct alerts *a, const struct queue_view *q) {
+    return a != NULL && alert_routing_sends_all_to_chat(&a->routing, q->effective);
 }
 
 bool alerts_default_is_replaceable(const struct alerts *a) {
@@ -536,6 +550,8 @@ struct server_alerting alerts_describe(const struct alerts *a) {
         facts.failing = receivers->items;
         facts.failing_count = receivers->count;
         facts.reload_error = a->reload_error;
+        facts.external_outage_since =
+            server_alerts_problem_since(a->server, PROBLEM_EXTERNAL_ENDPOINTS);
         facts.backups = server_alerts_backup_expectation(a->server);
     }
     return facts;
@@ -591,14 +607,16 @@ static void add_to_test(struct alerts *a, const struct alert_list *list, const c
         char name[32];
         if (setting != NULL)
             snprintf(name, sizeof name, "%s[%u]", setting, (unsigned)i);
-        delivery_test_add(
-            a->test,
-            setting != NULL ? name : receiver_role_name(receiver_role_of(list->items[i].kind)),
-            &list->items[i]);
+        delivery_test_add(a->test,
+                          setting != NULL
+                              ? name
+                              : receiver_role_name(receiver_role_of(list->items[i].kind, false)),
+                          &list->items[i]);
     }
 }
 
-const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done, void *ctx) {
+const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done,
+                                  void *ctx) {
     if (!can_send(a))
         return CANNOT_SEND;
     if (delivery_test_is_running(a->test))

@@ -58,6 +58,8 @@ void alerts_check_urls(const struct alerts *a, struct span text, struct field_er
 /* These append a JSON array with its secrets, or nothing: the alerts that the queue inherits from the server, and all that apply to it. */
 void alerts_inherited_by(const struct alerts *a, const struct queue_view *q, struct buf *out);
 void alerts_applying_to(const struct alerts *a, const struct queue_view *q, struct buf *out);
+/* True if the queue's endpoint is external, and the chat therefore gets what the pager would. */
+bool alerts_go_to_chat(const struct alerts *a, const struct queue_view *q);
 /* True if the inherited alerts are those of `alerts-default`, all of which a queue loses with its first own alert. */
 bool alerts_default_is_replaceable(const struct alerts *a);
 struct server_alerting alerts_describe(const struct alerts *a); /* for the doctor */
@@ -74,4 +76,5 @@ typedef void alerts_tested(void *ctx, int status, struct span error_class, struc
 const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,
                         alerts_tested *done, void *ctx);
 /* Sends a page and its recovery to each of the server's receivers, in the same way. */
-const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done, void *ctx);
+const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done,
+                                  void *ctx);

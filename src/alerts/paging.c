@@ -51,7 +51,7 @@ static const struct {
     {"D42", PROBLEM_CERTIFICATE},
     {"D43", NO_PAGE},
     {"D44", PROBLEM_DISK},
-    {"D50", NO_PAGE}, /* the server cannot store an alert; probe /readyz */
+    {"D50", NO_PAGE}, /* the server cannot store an alert, but its heartbeat stops */
     {"D51", NO_PAGE}, /* the leader still serves, and D25 reports a missing node */
     {"D52", NO_PAGE}, /* the leader still serves, and D25 reports a missing node */
     {"D53", NO_PAGE},
@@ -84,7 +84,7 @@ static const struct {
     {"D113", PROBLEM_DAMAGE},
     {"D114", NO_PAGE},
     {"D115", PROBLEM_DAMAGE},
-    {"D116", NO_PAGE}, /* a hung server cannot store an alert; probe /readyz */
+    {"D116", NO_PAGE}, /* a hung server cannot store an alert, but its heartbeat stops */
     {"D117", NO_PAGE},
     {"D118", NO_PAGE},
     {"D119", NO_PAGE}, /* D60 follows once the credentials have expired */
@@ -113,6 +113,7 @@ static const struct {
     {"D183", PROBLEM_LIMIT},
     {"D184", PROBLEM_RELOAD},
     {"D185", PROBLEM_CERTIFICATE_NAMES},
+    {"D186", PROBLEM_EXTERNAL_ENDPOINTS},
 };
 
 enum problem_kind problem_kind_of(const char *code) {

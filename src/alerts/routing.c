@@ -3,6 +3,7 @@
 #include "base/encoding.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "model/policy/effective_policy.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -12,23 +13,16 @@
 #define PAGERDUTY_URL "https://events.pagerduty.com/v2/enqueue"
 #define FIRST_ALERT "alerts[0]."
 
-/* A receiver's first kind is the one that reports a recovery. */
-static const struct {
-    enum alert_kind kind;
-    enum receiver_role role;
-} routes[ALERTS_INHERITED_MAX] = {
-    {ALERT_OBJECTIVE, RECEIVER_PAGER},
-    {ALERT_UNHEALTHY, RECEIVER_CHAT},
-    {ALERT_NEW_GROUP, RECEIVER_CHAT},
-    {ALERT_REGRESSED_GROUP, RECEIVER_CHAT},
-};
+/* A receiver's first kind is one that reports a recovery. */
+static const enum alert_kind inherited_kinds[ALERTS_INHERITED_MAX] = {
+    ALERT_OBJECTIVE, ALERT_UNHEALTHY, ALERT_NEW_GROUP, ALERT_REGRESSED_GROUP};
 
 const char *receiver_role_name(enum receiver_role role) {
     return role == RECEIVER_PAGER ? "pager" : "chat";
 }
 
-enum receiver_role receiver_role_of(enum alert_kind kind) {
-    return kind == ALERT_OBJECTIVE ? RECEIVER_PAGER : RECEIVER_CHAT;
+enum receiver_role receiver_role_of(enum alert_kind kind, bool sends_all_to_chat) {
+    return kind == ALERT_OBJECTIVE && !sends_all_to_chat ? RECEIVER_PAGER : RECEIVER_CHAT;
 }
 
 bool trusted_origins_contain(const struct trusted_origins *trusted, const struct url_origin *o) {
@@ -132,6 +126,20 @@ static struct alert alert_of(const struct json *receiver) {
     return alert;
 }
 
+static void add_queue_alerts(struct json *const *receivers, bool sends_all_to_chat,
+                             struct buf *out) {
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '[');
+    for (size_t i = 0; i < ALERTS_INHERITED_MAX; i++) {
+        const struct json *receiver =
+            receivers[receiver_role_of(inherited_kinds[i], sends_all_to_chat)];
+        if (receiver != NULL)
+            put_alert(receiver, inherited_kinds[i], false, &w);
+    }
+    json_end(&w, ']');
+}
+
 static void translate_receivers(struct alert_routing *r, const struct span *texts) {
     struct json *receivers[RECEIVER_ROLES] = {0};
     struct json_writer w;
@@ -147,15 +155,13 @@ static void translate_receivers(struct alert_routing *r, const struct span *text
         if (alert_receiver_id(&alert) != previous_id)
             put_alert(receivers[role], ALERT_UNHEALTHY, true, &w);
         previous_id = alert_receiver_id(&alert);
+        if (role == RECEIVER_PAGER)
+            r->pager = previous_id;
     }
     json_end(&w, ']');
-    json_writer_init(&w, &r->queues);
-    json_begin(&w, '[');
-    for (size_t i = 0; i < ALERTS_INHERITED_MAX; i++) {
-        if (receivers[routes[i].role] != NULL)
-            put_alert(receivers[routes[i].role], routes[i].kind, false, &w);
-    }
-    json_end(&w, ']');
+    add_queue_alerts(receivers, false, &r->queues);
+    if (receivers[RECEIVER_CHAT] != NULL) /* otherwise only the pager can tell somebody */
+        add_queue_alerts(receivers, true, &r->external_queues);
     for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++)
         json_free(receivers[role]);
 }
@@ -204,8 +210,10 @@ static void translate_server_alerts(struct span setting, struct buf *out,
 }
 
 void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings) {
-    *r = (struct alert_routing){
-        .queues.max = SIZE_MAX, .server.max = SIZE_MAX, .allows_private = settings->allows_private};
+    *r = (struct alert_routing){.queues.max = SIZE_MAX,
+                                .external_queues.max = SIZE_MAX,
+                                .server.max = SIZE_MAX,
+                                .allows_private = settings->allows_private};
     if (settings->receivers[RECEIVER_PAGER].n + settings->receivers[RECEIVER_CHAT].n > 0) {
         translate_receivers(r, settings->receivers);
         return;
@@ -220,6 +228,7 @@ void alert_routing_init(struct alert_routing *r, const struct alerts_settings *s
 
 void alert_routing_release(struct alert_routing *r) {
     buf_release(&r->queues);
+    buf_release(&r->external_queues);
     buf_release(&r->server);
 }
 
@@ -245,17 +254,24 @@ static void put_kinds(const struct json *alerts, uint32_t kinds, struct json_wri
     }
 }
 
+bool alert_routing_sends_all_to_chat(const struct alert_routing *r,
+                                     const struct effective_policy *p) {
+    return p->is_external && r->external_queues.n > 0;
+}
+
 /* Appends nothing if the queue inherits nothing. */
-static uint32_t merge(const struct alert_routing *r, struct span own_text, bool includes_own,
-                      struct buf *out) {
-    if (r->queues.n == 0 || (own_text.n > 0 && r->is_replaceable))
+static uint32_t merge(const struct alert_routing *r, const struct effective_policy *p,
+                      bool includes_own, struct buf *out) {
+    const struct span own_text = p->texts.alerts,
+                      server_text = buf_span(
+                          alert_routing_sends_all_to_chat(r, p) ? &r->external_queues : &r->queues);
+    if (server_text.n == 0 || (own_text.n > 0 && r->is_replaceable))
         return 0;
-    struct json *own = json_parse_stored(own_text),
-                *server = json_parse_stored(buf_span(&r->queues));
+    struct json *own = json_parse_stored(own_text), *server = json_parse_stored(server_text);
     const bool is_exempt = own != NULL && json_count(own) == 0;
     const uint32_t inherited = is_exempt ? 0 : kinds_of(server) & ~kinds_of(own);
     if (own == NULL) {
-        buf_add_span(out, buf_span(&r->queues));
+        buf_add_span(out, server_text);
     } else if (inherited != 0) {
         struct json_writer w;
         json_writer_init(&w, out);
@@ -269,14 +285,16 @@ static uint32_t merge(const struct alert_routing *r, struct span own_text, bool 
     return inherited;
 }
 
-uint32_t alert_routing_inherited(const struct alert_routing *r, struct span own, struct buf *out) {
-    return merge(r, own, false, out);
+uint32_t alert_routing_inherited(const struct alert_routing *r, const struct effective_policy *p,
+                                 struct buf *out) {
+    return merge(r, p, false, out);
 }
 
-uint32_t alert_routing_effective(const struct alert_routing *r, struct span own, struct buf *out) {
-    const uint32_t inherited = merge(r, own, true, out);
+uint32_t alert_routing_effective(const struct alert_routing *r, const struct effective_policy *p,
+                                 struct buf *out) {
+    const uint32_t inherited = merge(r, p, true, out);
     if (inherited == 0)
-        buf_add_span(out, own);
+        buf_add_span(out, p->texts.alerts);
     return inherited;
 }
 

@@ -6,13 +6,15 @@
 #include "model/policy/alert.h"
 #include "outbound/url.h"
 
+struct effective_policy;
+
 enum receiver_role { RECEIVER_PAGER, RECEIVER_CHAT };
 #define RECEIVER_ROLES 2
 
 /* The name of its setting. */
 const char *receiver_role_name(enum receiver_role role);
 /* The role that receives a kind, for the kinds that queues inherit from `pager` and `chat`. */
-enum receiver_role receiver_role_of(enum alert_kind kind);
+enum receiver_role receiver_role_of(enum alert_kind kind, bool sends_all_to_chat);
 
 /* Each text is empty if it is not set. */
 struct alerts_settings {
@@ -30,13 +32,16 @@ struct trusted_origins {
 };
 bool trusted_origins_contain(const struct trusted_origins *trusted, const struct url_origin *o);
 
-/* Both lists are JSON arrays of alerts, or empty. */
+/* The lists are JSON arrays of alerts, or empty. */
 struct alert_routing {
     struct buf queues;
-    struct buf server; /* all have the kind `unhealthy` */
+    struct buf
+        external_queues; /* replaces that for a queue with `push.external`, unless it is empty */
+    struct buf server;   /* all have the kind `unhealthy` */
     bool
         is_replaceable; /* any alert of a queue replaces all of `queues`, and not only its own kind */
     bool allows_private;
+    uint64_t pager; /* its alert_receiver_id, or 0 */
     struct trusted_origins trusted;
 };
 
@@ -49,10 +54,15 @@ const char *alerts_check_settings(const struct alerts_settings *settings,
 void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings);
 void alert_routing_release(struct alert_routing *r);
 
-/* `own` is the checked `alerts` of a queue's policy, or empty. These append a JSON array, or nothing: the alerts that the queue inherits,
+/* True if a queue with this policy inherits `external_queues`. */
+bool alert_routing_sends_all_to_chat(const struct alert_routing *r,
+                                     const struct effective_policy *p);
+/* These append a JSON array, or nothing: the alerts that the queue inherits,
  * and all that apply to it. The result has a bit for each inherited kind. */
-uint32_t alert_routing_inherited(const struct alert_routing *r, struct span own, struct buf *out);
-uint32_t alert_routing_effective(const struct alert_routing *r, struct span own, struct buf *out);
+uint32_t alert_routing_inherited(const struct alert_routing *r, const struct effective_policy *p,
+                                 struct buf *out);
+uint32_t alert_routing_effective(const struct alert_routing *r, const struct effective_policy *p,
+                                 struct buf *out);
 
 /* Adds an error for each checked alert whose URL is invalid, or is an address that the server may not call. */
 void alert_routing_check_urls(const struct alert_routing *r, struct span text,

@@ -2,7 +2,6 @@
 
 #include "alerts/causes.h"
 #include "alerts/notification.h"
-#include "alerts/paging.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -62,6 +61,9 @@ static const struct {
     [PROBLEM_RECEIVER] = {"receiver", 0, NULL, "deliveries to a receiver of alerts no longer fail"},
     [PROBLEM_LIMIT] = {"limit", 0, "the limit", "no longer refuses clients"},
     [PROBLEM_RELOAD] = {"reload", 5 * MINUTE_MS, NULL, "the settings are valid again"},
+    [PROBLEM_EXTERNAL_ENDPOINTS] =
+        {"external_endpoints", 0, NULL,
+         "most external endpoints succeed again, or the failing ones were removed"},
 };
 
 /* It has an incident for each receiver that was alerted. */
@@ -275,8 +277,8 @@ static void save(struct server_alerts *s) {
     if (state->count == 0 && s->backups.since == 0)
         buf_clear(&text);
     state->is_changed = (text.n > 0 && alerts_queue_create(s->service->engine, s->now) != OK) ||
-                        engine_set_server_incidents(s->service->engine, span_str(ALERTS_QUEUE),
-                                                    buf_span(&text)) != OK;
+                        engine_set_alert_member(s->service->engine, span_str(ALERTS_QUEUE),
+                                                SERVER_INCIDENTS_MEMBER, buf_span(&text)) != OK;
     buf_release(&text);
 }
 
@@ -566,4 +568,9 @@ void server_alerts_set_backup_interval(struct server_alerts *s, int64_t interval
 
 struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s) {
     return s->backups;
+}
+
+int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind) {
+    const struct problem *p = find_problem(s, key_of(kind, span_str("")));
+    return p != NULL ? p->since : 0;
 }

@@ -2,6 +2,7 @@
  * decide what is a problem. Internal to src/alerts/. Loop thread. */
 #pragma once
 
+#include "alerts/paging.h"
 #include "alerts/post.h"
 #include "doctor/doctor.h"
 
@@ -18,5 +19,7 @@ void server_alerts_free(struct server_alerts *s);
 struct watch *server_alerts_watch(const struct server_alerts *s);
 const char *server_alerts_host(const struct server_alerts *s);
 struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s);
+/* The start of the open problem of a kind without subjects, or 0. */
+int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind);
 /* Runs the checks, and raises the alerts and recoveries that are due. */
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now);

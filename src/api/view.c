@@ -647,7 +647,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         view_flag(w, "protected", true);
     put_slowdown(w, &q->slowdown);
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
-    view_inherited_alerts(more->inherited_alerts, more->are_alerts_replaceable, w);
+    view_inherited_alerts(&more->inherited_alerts, w);
     put_warnings(w, more->warnings);
     if (more->role.reason != NULL) {
         view_str(w, "role", QUEUE_ROLE_NAMES[more->role.role]);

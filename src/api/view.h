@@ -1,6 +1,7 @@
 /* Messages and queues as the API shows them. Loop thread. */
 #pragma once
 
+#include "api/queues/queue_alerts.h"
 #include "base/json.h"
 #include "engine/health.h"
 #include "engine/queues.h"
@@ -35,8 +36,7 @@ struct queue_more {
     const struct objective_view *objectives; /* may be NULL */
     struct unseen_failures unseen_failures;
     uint64_t failing_causes;
-    struct span inherited_alerts;       /* alerts_inherited_by */
-    bool are_alerts_replaceable;        /* alerts_default_is_replaceable */
+    struct inherited_alerts inherited_alerts;
     struct span warnings;               /* as in struct queue_options */
     int64_t snoozed_until;              /* its alerts; 0 = they are not */
     int64_t unattended_since;           /* engine_queue_unattended */

@@ -176,6 +176,7 @@ struct failing_receiver {
 struct server_alerting {
     bool covers_queues; /* it has a receiver whose alerts the queues inherit */
     struct backup_expectation backups;
+    int64_t external_outage_since; /* the start of the open problem D186, or 0 */
     const struct failing_receiver *failing;
     size_t failing_count;
     const char

@@ -10,11 +10,13 @@ struct policy;
 enum err engine_create_alert_queue(struct engine *e, int64_t now, struct span queue,
                                    const struct policy *policy, const struct act *act) MUST_CHECK;
 
-/* The member of a queue's alert state that holds the server's own incidents. engine_queue_set_alert_state keeps it. */
+/* Members of a queue's alert state that engine_queue_set_alert_state keeps: the server's own incidents, and the history of a push
+ * endpoint. */
 #define SERVER_INCIDENTS_MEMBER "server"
-/* Sets it to a JSON value, or removes it if that is empty. ERR_NO_QUEUE, ERR_DISK_FULL, ERR_OLD_NODE. */
-enum err engine_set_server_incidents(struct engine *e, struct span queue,
-                                     struct span incidents) MUST_CHECK;
+#define ENDPOINT_HISTORY_MEMBER "endpoint"
+/* Sets one of them to a JSON value, or removes it if that is empty. ERR_NO_QUEUE, ERR_DISK_FULL, ERR_OLD_NODE. */
+enum err engine_set_alert_member(struct engine *e, struct span queue, const char *name,
+                                 struct span value) MUST_CHECK;
 
 /* 0 seconds is the end of a snooze. A full disk does not prevent a snooze, so the entry is then omitted. */
 void engine_audit_snooze(struct engine *e, int64_t now, struct span queue, int64_t seconds,

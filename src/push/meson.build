@@ -1,4 +1,5 @@
 core_sources += files(
+  'history.c',
   'push.c',
   'request.c',
   'settings.c',

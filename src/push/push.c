@@ -26,6 +26,7 @@ enum {
     TESTS_MAX = 16,
     WAIT_LOGGED_MS = 60000,
     SWEEP_MS = 1000,
+    SWEEP_RECORDS_MAX = 256,
 };
 
 struct endpoint {
@@ -42,6 +43,7 @@ struct endpoint {
     uint32_t calls_max;
     int64_t timely_call_started_us; /* the start of the newest call that ended in time */
     struct push_stats stats;
+    struct endpoint_history history;
 };
 
 struct delivery {
@@ -177,6 +179,9 @@ static void on_response(struct webhook_call *call) {
     }
     count_call(e, d);
     if (!d->push->is_stopping && span_equal_str(e->policy.url, call->url)) {
+        if (!call->result.is_cancelled)
+            endpoint_history_note_call(&e->history, outcome.error_class,
+                                       service_now(d->push->service));
         if (outcome.delay_ms >= WAIT_LOGGED_MS)
             log_warn(
                 "queue %.*s waits %d seconds for its endpoint's Retry-After; nixie resume ends the wait",
@@ -241,12 +246,12 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
                          const struct message_view *m) {
     struct endpoint *e = ctx;
     struct push *p = e->push;
-    (void)now;
     const struct push_template *template = template_of(e);
     if (template == NULL) {
         const struct dispatch_outcome outcome = {.result = DISPATCH_FAILED,
                                                  .error_class = span_str("Configuration"),
                                                  .error = span_str(e->template.error.text)};
+        endpoint_history_note_call(&e->history, outcome.error_class, now);
         dispatch_complete(dispatch, &outcome);
         return;
     }
@@ -290,7 +295,8 @@ static struct endpoint *find_endpoint(const struct push *p, struct span queue) {
     return (struct endpoint *)l;
 }
 
-static struct endpoint *endpoint_new(struct push *p, struct span queue) {
+static struct endpoint *endpoint_new(struct push *p, struct span queue,
+                                     struct endpoint_history history) {
     struct endpoint *e = mem_alloc(sizeof *e);
     const struct dispatch_config config = {.queue = queue,
                                            .protocol = "push",
@@ -302,6 +308,7 @@ static struct endpoint *endpoint_new(struct push *p, struct span queue) {
                                            .flush = flush_calls,
                                            .ctx = e};
     e->push = p;
+    e->history = history;
     e->target = dispatch_open(p->service->dispatcher, &config);
     buf_init(&e->queue, LIMIT_QUEUE_NAME);
     buf_add_span(&e->queue, queue);
@@ -345,7 +352,7 @@ void push_refresh(struct push *p, struct span queue) {
     struct endpoint *e = find_endpoint(p, queue);
     if (e == NULL && !is_push)
         return;
-    e = e != NULL ? e : endpoint_new(p, queue);
+    e = e != NULL ? e : endpoint_new(p, queue, endpoint_history_read(&q));
     struct span extensions = is_push ? q.texts->extensions : span_str("");
     if (!span_equal(extensions, buf_span(&e->extensions)))
         load_policy(e, extensions);
@@ -366,6 +373,17 @@ void push_refresh(struct push *p, struct span queue) {
 struct push_stats push_stats(const struct push *p, struct span queue) {
     const struct endpoint *e = find_endpoint(p, queue);
     return e != NULL ? e->stats : (struct push_stats){0};
+}
+
+void push_visit_external(const struct push *p,
+                         void (*visit)(void *ctx, struct span queue,
+                                       const struct endpoint_history *h),
+                         void *ctx) {
+    if (p == NULL)
+        return;
+    for (const struct endpoint *e = LIST_FIRST(&p->endpoints); e != NULL; e = LIST_NEXT(e, link))
+        if (e->policy.is_external)
+            visit(ctx, buf_span(&e->queue), &e->history);
 }
 
 const char *push_check_url(struct push *p, struct span url) {
@@ -457,6 +475,17 @@ static void sweep(struct push *p) {
     }
 }
 
+/* A full disk keeps its reserve for alerts. */
+static void store_histories(struct push *p, int64_t now) {
+    unsigned records_left = service_has_room(p->service) ? SWEEP_RECORDS_MAX : 0;
+    for (struct endpoint *e = LIST_FIRST(&p->endpoints); e != NULL; e = LIST_NEXT(e, link)) {
+        endpoint_history_limit(&e->history, now);
+        if (e->policy.is_external && records_left > 0 &&
+            endpoint_history_store(&e->history, p->service->engine, buf_span(&e->queue), now))
+            records_left--;
+    }
+}
+
 static void reload(void *self, const void *settings) {
     struct push *p = self;
     p->settings = settings;
@@ -477,6 +506,8 @@ static int64_t turn(void *self, int64_t now) {
         p->sweep_at = now + SWEEP_MS;
         p->pool.max = pool_max(p->service);
         sweep(p);
+        if (now > 0) /* a test clock starts at 0 */
+            store_histories(p, now);
     }
     return TIME_NEVER;
 }

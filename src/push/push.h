@@ -2,6 +2,7 @@
  * end without a listener, so it runs on the leader only. Loop thread. */
 #pragma once
 
+#include "push/history.h"
 #include "service/front.h"
 
 extern const struct front push_front; /* sets service->push */
@@ -16,6 +17,12 @@ struct push_stats {
     uint64_t duration_us;
 };
 struct push_stats push_stats(const struct push *p, struct span queue);
+
+/* Visits the endpoints that are declared external. `p` may be NULL. */
+void push_visit_external(const struct push *p,
+                         void (*visit)(void *ctx, struct span queue,
+                                       const struct endpoint_history *h),
+                         void *ctx);
 
 /* Returns the reason why the URL can never be called, or NULL. Host names are checked at connection time. */
 const char *push_check_url(struct push *p, struct span url);

@@ -55,7 +55,7 @@ def test_a_planted_include_is_found(findings, folder, header):
     ("doctor/live", "alerts/alerts.h", {"doctor", "alerts"}),
     ("outbound", "service/service.h", {"outbound", "service"}),
     ("protocols/grpc", "protocols/pubsub", {"protocols/grpc", "protocols/pubsub"}),
-    ("push", "backup", {"push", "backup", "api"}),
+    ("push", "backup", {"push", "backup", "api", "alerts", "doctor"}),
     ("desk", "cli", set()),
 ])
 def test_a_permission_that_closes_a_cycle_is_found(folder, allowed, cycle):

@@ -117,6 +117,13 @@ def test_switching_between_push_and_pull(push):
     assert push.queue()["protocols"] == {"pubsub": {}}
 
 
+def test_a_new_endpoint_stays_external(push):
+    push.subscribe()
+    assert push.client.patch("/queues/hook", {"push": {"external": True}}).status == 200
+    push.modify(push_endpoint=push.endpoint.url + "/new")
+    assert push.client.queue("hook").info()["policy"]["push"]["external"] is True
+
+
 def test_headers_are_kept_only_for_the_same_origin(push):
     push.subscribe()
     assert push.client.patch("/queues/hook", {"push": {"headers": {"Authorization": "Bearer secret"}}}).status == 200

@@ -71,9 +71,28 @@ static void the_kinds_failing_and_waiting_need_format_6(void) {
     rig_end(&rig);
 }
 
+static void shared_json_incidents_and_external_endpoints_need_format_11(void) {
+    static const char shared[] =
+        "[{\"kind\":\"objective\",\"url\":\"https://a\",\"share_incidents\":true}]";
+    const struct policy policy = policy_default();
+    const struct policy_texts external = {
+        .extensions = span_str("{\"push\":{\"url\":\"https://a\",\"external\":true}}")};
+    struct rig rig;
+    rig_begin(&rig);
+    for (unsigned format = 10; format <= 11; format++) {
+        const enum err expected = format == 10 ? ERR_OLD_NODE : OK;
+        log_limit_format(rig.log, format);
+        CHECK(put_alerts(&rig, shared) == expected);
+        CHECK(engine_queue_put(rig.engine, rig.now, QUEUE, &policy, &external, &(struct act){0},
+                               &(bool){false}) == expected);
+    }
+    rig_end(&rig);
+}
+
 int main(void) {
     RUN(it_is_independent_of_a_backlog_change);
     RUN(it_needs_format_4_and_outlasts_a_change_of_policy);
     RUN(the_kinds_failing_and_waiting_need_format_6);
+    RUN(shared_json_incidents_and_external_endpoints_need_format_11);
     return check_done();
 }

@@ -10,11 +10,11 @@
 #include <stdlib.h>
 
 static void put_receiver(const char *setting, const struct json *alerts, int role,
-                         struct json_writer *w) {
+                         bool sends_all_to_chat, struct json_writer *w) {
     uint32_t kinds = 0;
     for (size_t i = 0; i < json_count(alerts); i++) {
         const int kind = alert_kind_parse(member_text(json_at(alerts, i), "kind"));
-        if (role < 0 || (int)receiver_role_of((enum alert_kind)kind) == role)
+        if (role < 0 || (int)receiver_role_of((enum alert_kind)kind, sends_all_to_chat) == role)
             kinds |= UINT32_C(1) << kind;
     }
     if (kinds == 0)
@@ -31,21 +31,21 @@ static void put_receiver(const char *setting, const struct json *alerts, int rol
     json_end(w, '}');
 }
 
-void view_inherited_alerts(struct span alerts, bool is_replaceable, struct json_writer *w) {
-    if (alerts.n == 0)
+void view_inherited_alerts(const struct inherited_alerts *alerts, struct json_writer *w) {
+    if (alerts->text.n == 0)
         return;
     struct buf masked = {.max = SIZE_MAX};
-    alerts_mask_urls(alerts, &masked);
+    alerts_mask_urls(alerts->text, &masked);
     json_name(w, "default_alerts");
     json_put_raw(w, buf_span(&masked));
     buf_release(&masked);
-    struct json *parsed = json_parse_stored(alerts);
+    struct json *parsed = json_parse_stored(alerts->text);
     json_name(w, "server_receivers");
     json_begin(w, '[');
-    if (is_replaceable)
-        put_receiver("alerts-default", parsed, -1, w);
-    for (enum receiver_role role = 0; !is_replaceable && role < RECEIVER_ROLES; role++)
-        put_receiver(receiver_role_name(role), parsed, (int)role, w);
+    if (alerts->is_replaceable)
+        put_receiver("alerts-default", parsed, -1, false, w);
+    for (enum receiver_role role = 0; !alerts->is_replaceable && role < RECEIVER_ROLES; role++)
+        put_receiver(receiver_role_name(role), parsed, (int)role, alerts->sends_all_to_chat, w);
     json_end(w, ']');
     json_free(parsed);
 }

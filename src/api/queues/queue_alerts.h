@@ -3,5 +3,11 @@
 
 #include "base/json.h"
 
-/* Writes the members `default_alerts` and `server_receivers`, without URLs or secrets; nothing if `alerts` is empty. */
-void view_inherited_alerts(struct span alerts, bool is_replaceable, struct json_writer *w);
+struct inherited_alerts {
+    struct span text;       /* alerts_inherited_by */
+    bool is_replaceable;    /* alerts_default_is_replaceable */
+    bool sends_all_to_chat; /* alerts_go_to_chat */
+};
+
+/* Writes the members `default_alerts` and `server_receivers`, without URLs or secrets; nothing if the text is empty. */
+void view_inherited_alerts(const struct inherited_alerts *alerts, struct json_writer *w);

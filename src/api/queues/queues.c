@@ -76,8 +76,10 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     history_deaths(s->history, now, q->name, more.deaths);
     struct buf inherited_alerts = {.max = SIZE_MAX};
     alerts_inherited_by(s->alerts, q, &inherited_alerts);
-    more.inherited_alerts = buf_span(&inherited_alerts);
-    more.are_alerts_replaceable = alerts_default_is_replaceable(s->alerts);
+    more.inherited_alerts =
+        (struct inherited_alerts){.text = buf_span(&inherited_alerts),
+                                  .is_replaceable = alerts_default_is_replaceable(s->alerts),
+                                  .sends_all_to_chat = alerts_go_to_chat(s->alerts, q)};
     struct buf storage;
     const struct policy_texts texts = visible_texts(s, p, q, &storage);
     struct queue_view visible = *q;

@@ -11,10 +11,14 @@
 
 enum { KEY_BYTES = 32, TEST_WAIT_SECONDS = 600 };
 
-static bool is_test, is_rotate, is_retire, is_off;
+static bool is_test, is_rotate, is_retire, is_off, is_external;
 static const char *secret_name, *reason;
 
 static const struct option_spec options[] = {
+    {.name = "external",
+     .flag = &is_external,
+     .is_whole = true,
+     .help = "the endpoint is somebody else's: its incidents go to the chat instead of the pager"},
     {.name = "test",
      .flag = &is_test,
      .help = "make one call without a message, and show its status and duration"},
@@ -58,6 +62,7 @@ static int show(const struct cli *cli, const struct json *queue, struct span sec
     else
         json_put_null(&w);
     body_put_number(&w, "secrets", (int64_t)json_count(json_get(push_of(queue), "secrets")));
+    body_put_flag(&w, "external", push_is_external(push_of(queue)));
     if (secret.n > 0) {
         json_name(&w, "secret");
         json_put_string(&w, secret);
@@ -134,6 +139,7 @@ static void write_patch(struct buf *body, const struct change *c, bool is_new_or
     json_name(&w, "push");
     json_begin(&w, '{');
     body_put_text(&w, "url", c->url);
+    body_put_flag(&w, "external", is_external);
     bool replaces = is_new_origin || (c->url != NULL && secret_name != NULL);
     write_secrets(&w, c, replaces ? 0 : is_retire ? 1 : PUSH_SECRETS_MAX);
     json_end(&w, '}');
@@ -145,7 +151,7 @@ static int apply_change(struct remote *r, struct change *c) {
     bool is_new_origin = c->url != NULL && !span_equal(push_url_origin(span_str(c->url)),
                                                        push_url_origin(reply_text(push, "url")));
     const char *error = NULL;
-    if (push == NULL && (is_rotate || is_retire))
+    if (push == NULL && c->url == NULL && !is_off)
         error = "the queue has no push endpoint";
     else if (is_rotate && json_count(json_get(push, "secrets")) == PUSH_SECRETS_MAX)
         error = "the queue already has three secrets: use --retire first";
@@ -184,6 +190,8 @@ static int run_push(struct cli *cli, char **args) {
     int actions = (c.url != NULL) + is_test + is_rotate + is_retire + is_off;
     if (actions > 1)
         return cli_usage_error(cli, "give only one of URL, --test, --rotate, --retire and --off");
+    if (is_external && (is_test || is_off))
+        return cli_usage_error(cli, "--external cannot be combined with --test or --off");
     if (secret_name != NULL && c.url == NULL && !is_rotate)
         return cli_usage_error(cli, "--secret-name needs a URL or --rotate");
     if (!span_is_utf8(span_str(c.url)))
@@ -200,7 +208,7 @@ static int run_push(struct cli *cli, char **args) {
     r->reply = NULL;
     c.current = is_new ? NULL : reply;
     buf_init(&c.secret, SIZE_MAX);
-    code = actions > 0 ? apply_change(r, &c) : show(cli, reply, span_str(""));
+    code = actions > 0 || is_external ? apply_change(r, &c) : show(cli, reply, span_str(""));
     if (code == CLI_FAILED && c.url != NULL && strstr(c.url, "://") == NULL)
         cli_note(cli, "this command sets a webhook's URL; nixie enqueue sends a message");
     buf_release(&c.secret);
@@ -216,6 +224,7 @@ const struct command push_command = {
         "The server POSTs each message to the URL and retries failures. For a new host or port, the command\n"
         "replaces the signing secrets with a new one, and prints it once. With only QUEUE, it shows the endpoint.\n",
     .examples = "  nixie push orders https://shop.example/hooks\n"
+                "  nixie push acme https://acme.example/hooks --external\n"
                 "  nixie push orders --test\n"
                 "  nixie push orders --rotate\n",
     .args_min = 1,

@@ -7,6 +7,7 @@ core_sources += files(
   'credentials.c',
   'error_queues.c',
   'error_reports.c',
+  'external_endpoints.c',
   'masks.c',
   'queue.c',
   'receivers.c',

@@ -51,17 +51,18 @@ static enum err write_if_changed(struct engine *e, const struct queue *q,
     return err;
 }
 
-enum err engine_set_server_incidents(struct engine *e, struct span queue, struct span incidents) {
+enum err engine_set_alert_member(struct engine *e, struct span queue, const char *name,
+                                 struct span value) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
     struct record_queue r = queue_image(q);
     struct buf storage = {.max = SIZE_MAX};
     struct json_writer w;
-    queue_json_begin_without(&r, SERVER_INCIDENTS_MEMBER, &w, &storage);
-    if (incidents.n > 0) {
-        json_name(&w, SERVER_INCIDENTS_MEMBER);
-        json_put_raw(&w, incidents);
+    queue_json_begin_without(&r, name, &w, &storage);
+    if (value.n > 0) {
+        json_name(&w, name);
+        json_put_raw(&w, value);
     }
     queue_json_finish(&r, &w, &storage);
     const enum err err = write_if_changed(e, q, &r);
@@ -70,10 +71,10 @@ enum err engine_set_server_incidents(struct engine *e, struct span queue, struct
 }
 
 enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
-    static const char *const of_others[] = {RETENTION_START_MEMBER, RETENTION_CUT_MEMBER,
-                                            OBJECTIVE_STATE_MEMBER, SERVER_INCIDENTS_MEMBER,
-                                            SCHEDULE_PAUSES_MEMBER, DECLARED_MEMBERS_MEMBER,
-                                            UNSEEN_FAILURES_MEMBER, NULL};
+    static const char *const of_others[] = {
+        RETENTION_START_MEMBER,  RETENTION_CUT_MEMBER,    OBJECTIVE_STATE_MEMBER,
+        SERVER_INCIDENTS_MEMBER, SCHEDULE_PAUSES_MEMBER,  DECLARED_MEMBERS_MEMBER,
+        UNSEEN_FAILURES_MEMBER,  ENDPOINT_HISTORY_MEMBER, NULL};
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;

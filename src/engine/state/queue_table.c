@@ -7,6 +7,7 @@
 #include "engine/state/schedule_pauses.h"
 #include "engine/state/state.h"
 #include "model/policy/policy_extensions.h"
+#include "model/policy/push_policy.h"
 #include "protection/protection.h"
 
 #include <assert.h>
@@ -142,6 +143,7 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
         json_free(q->extensions);
         q->extensions = json_parse_stored(q->effective.texts.extensions);
         q->effective.is_push = json_get(q->extensions, "push") != NULL;
+        q->effective.is_external = push_is_external(json_get(q->extensions, "push"));
         if (q->schedules != NULL || json_get(q->extensions, "schedules") != NULL)
             q->schedules_due_at = INT64_MIN;
     }

@@ -75,8 +75,7 @@ static struct span behind(struct span text, const char *start) {
     return begins ? span_of(text.p + n, text.n - n) : span_of(NULL, 0);
 }
 
-/* A scheme, something for a host, and no byte that would have to be encoded. */
-static bool is_url(struct span url) {
+bool alert_url_is_valid(struct span url) {
     struct span rest = behind(url, "https://");
     if (rest.n == 0)
         rest = behind(url, "http://");
@@ -92,7 +91,7 @@ static void read_url(const struct fields *f, char ret[static ALERT_URL_MAX + 1])
     struct span url = field_string(f, "url", ALERT_URL_MAX);
     if (json_get(f->object, "url") == NULL)
         field_error_add(f->errors, f->prefix, "url", "required", "is required");
-    else if (f->errors->count == errors_before && !is_url(url))
+    else if (f->errors->count == errors_before && !alert_url_is_valid(url))
         field_error_add(f->errors, f->prefix, "url", "out_of_range",
                         "must be a URL that begins with https:// or http://, in ASCII");
     if (url.n > 0)

@@ -87,6 +87,8 @@ struct alert {
     uint32_t share_ppm;
 };
 
+/* A scheme, something for a host, and no byte that would have to be encoded. */
+bool alert_url_is_valid(struct span url);
 /* Adds errors under "alerts[3].url" and the like. */
 void alerts_check(const struct json *alerts, struct field_errors *errors);
 /* Reads JSON text that alerts_check has found good: returns how many there are, at most `most`;

@@ -5,6 +5,7 @@ void effective_policy_reset(struct effective_policy *p) {
                                    .texts = p->texts,
                                    .defaults = p->defaults,
                                    .is_push = p->is_push,
+                                   .is_external = p->is_external,
                                    .ready = {.messages = UNLIMITED, .bytes = UNLIMITED},
                                    .ttl_max_ms = -1,
                                    .returns_max = -1,

@@ -92,6 +92,7 @@ struct effective_policy {
     struct policy_texts texts;
     const struct policy_defaults *defaults; /* the server's, for display; NULL in a preview */
     bool is_push;                           /* the texts have the extension `push` */
+    bool is_external;                       /* which has `external` */
     bool rewinds;                           /* they have `rewind`, and the order is ORDER_BATCH */
 
     struct ready_limit ready;

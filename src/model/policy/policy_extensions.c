@@ -135,6 +135,8 @@ unsigned policy_extensions_format(struct span stored) {
     for (struct policy_row row = {0}; policy_row_next(&row);)
         if (policy_row_value(&row, members) != NULL)
             format = MAX(format, row.field->format);
+    if (json_get(json_get(members, "push"), "external") != NULL)
+        format = MAX(format, 11);
     json_free(members);
     return format;
 }

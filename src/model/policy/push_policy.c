@@ -166,8 +166,8 @@ static void check_forward_headers(const struct json *names, struct field_errors 
 }
 
 struct push_policy push_policy_read(const struct json *push, struct field_errors *errors) {
-    static const char *const names[] = {
-        "url", "secrets", "timeout_seconds", "headers", "format", "forward_headers", NULL};
+    static const char *const names[] = {"url",    "secrets",         "timeout_seconds", "headers",
+                                        "format", "forward_headers", "external",        NULL};
     if (!json_is(push, JSON_OBJECT)) {
         field_error_add(errors, "", "push", "wrong_type", "must be an object or null");
         return (struct push_policy){0};
@@ -179,6 +179,7 @@ struct push_policy push_policy_read(const struct json *push, struct field_errors
         .format = (enum push_format)field_choice(&f, "format", formats, PUSH_RAW),
         .timeout_ms = 1000 * field_int(&f, "timeout_seconds", 1, TIMEOUT_SECONDS_MAX,
                                        TIMEOUT_SECONDS_DEFAULT),
+        .is_external = field_bool(&f, "external", false),
         .secrets = field_get(&f, "secrets"),
         .headers = field_get(&f, "headers"),
         .forward_headers = field_get(&f, "forward_headers"),
@@ -212,6 +213,10 @@ bool push_policy_names_secrets(const struct push_policy *p) {
 
 bool push_has_credentials(const struct json *push) {
     return json_count(json_get(push, "secrets")) + json_count(json_get(push, "headers")) > 0;
+}
+
+bool push_is_external(const struct json *push) {
+    return member_is_true(push, "external");
 }
 
 struct json *push_policy_parse(struct span extensions) {
@@ -338,7 +343,8 @@ static struct span url_of(const struct json *root) {
 
 /* The members get a fixed order, so that equal policies have equal texts. */
 static struct span rewrite(const struct rewrite *r, const struct json *root) {
-    static const char *const public_members[] = {"timeout_seconds", "format", "forward_headers"};
+    static const char *const public_members[] = {"timeout_seconds", "format", "forward_headers",
+                                                 "external"};
     const struct json *push = json_get(root, "push");
     struct json_writer w;
     buf_clear(r->out);

@@ -25,6 +25,7 @@ struct push_policy {
     struct span url;
     enum push_format format;
     int64_t timeout_ms;
+    bool is_external;                                       /* the endpoint is somebody else's */
     const struct json *secrets, *headers, *forward_headers; /* may be NULL */
 };
 /* The result is only valid if no error is added. */
@@ -33,6 +34,7 @@ void push_policy_check(const struct json *push, struct field_errors *errors);
 bool push_policy_names_secrets(const struct push_policy *p);
 /* True if the member `push` (may be NULL) has a signing secret or a header. */
 bool push_has_credentials(const struct json *push);
+bool push_is_external(const struct json *push); /* accepts NULL */
 
 /* Parses the extensions, or returns NULL if they have no member `push`. The caller frees the result. */
 struct json *push_policy_parse(struct span extensions);

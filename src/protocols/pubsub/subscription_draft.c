@@ -319,6 +319,7 @@ static bool store_push(struct subscription_draft *d, const Ps__PushConfig *p) {
     restore_push_credentials(d, pb_span(p->push_endpoint));
     struct json *current = push_policy_parse(buf_span(&d->extensions));
     copy_member(json_get(current, "push"), "forward_headers", &d->value);
+    copy_member(json_get(current, "push"), "external", &d->value);
     json_free(current);
     buf_add_byte(&d->value, '}');
     /* Named secrets belong to the whole server, and the endpoint receives them. */

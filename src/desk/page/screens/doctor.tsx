@@ -121,6 +121,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D183: ['Clients are refused at a limit'],
   D184: ['Settings are invalid'],
   D185: ['Certificate has other names'],
+  D186: ['External endpoints fail'],
   D181: ['Unknown time zone'],
 };
 

@@ -1,0 +1,124 @@
+#include "doctor/live/external_endpoints.h"
+
+#include "base/clock.h"
+#include "doctor/check.h"
+#include "push/push.h"
+
+#include <stdlib.h>
+
+enum {
+    FAILING_MS = 5 * 60 * 1000,
+    DORMANT_FAILING_MS = 3600 * 1000, /* replaces that after DORMANT_MS without a success */
+    DORMANT_MS = 24 * 3600 * 1000,
+    CALLED_WITHIN_MS = 3600 * 1000,
+    SAME_BATCH_MS =
+        5 * 60 * 1000, /* a success this shortly before a failure counts as a later one */
+    SETTLING_MS = 15 * 60 * 1000, /* for which a new problem persists at any share */
+    FAILING_MIN = 3,
+    NAMED_MAX = 3,
+};
+
+struct counted_endpoint {
+    bool is_failing;
+    int64_t
+        at; /* the start of its failure, or the latest start of a failure against which its success counts */
+    struct span queue;
+    const char *error_class;
+};
+
+struct census {
+    int64_t at; /* now, or the start of the open problem, so that time alone does not end it */
+    bool is_open;
+    struct buf endpoints; /* of struct counted_endpoint */
+    size_t failing;
+};
+
+/* While the problem is open, a new failure counts at once, or it would end the problem like a success. */
+static bool has_lasted(const struct census *c, const struct endpoint_times *t) {
+    const bool was_dormant = t->failing_since - t->succeeded_at > DORMANT_MS;
+    return c->is_open ||
+           c->at - t->failing_since >= (was_dormant ? DORMANT_FAILING_MS : FAILING_MS);
+}
+
+static void count_endpoint(void *ctx, struct span queue, const struct endpoint_history *h) {
+    struct census *c = ctx;
+    const struct endpoint_times *t = &h->times;
+    const bool is_recent = c->at - t->called_at <= CALLED_WITHIN_MS;
+    struct counted_endpoint e = {.queue = queue, .error_class = h->error_class};
+    if (t->succeeded_at == 0 || (t->failing_since != 0 && !is_recent))
+        return;
+    if (t->failing_since == 0) {
+        e.at = is_recent ? TIME_NEVER : t->succeeded_at + SAME_BATCH_MS;
+    } else if (has_lasted(c, t)) {
+        e.is_failing = true;
+        e.at = t->failing_since;
+    } else if (t->failing_since - t->succeeded_at <= DORMANT_MS) {
+        e.at = TIME_NEVER;
+    } else {
+        return;
+    }
+    c->failing += e.is_failing;
+    buf_add(&c->endpoints, &e, sizeof e);
+}
+
+/* The latest first, and then the working ones. */
+static int compare_endpoints(const void *left, const void *right) {
+    const struct counted_endpoint *a = left, *b = right;
+    return a->at != b->at ? (a->at < b->at) - (a->at > b->at) : a->is_failing - b->is_failing;
+}
+
+struct share {
+    size_t failing, counted;
+};
+
+/* In a quiet hour, only the broken endpoints are called. So failures count only together with the successes since they began. Returns
+ * the largest group of the newest failures that is an outage, or zeros. */
+static struct share find_outage(const struct counted_endpoint *sorted, size_t count,
+                                bool needs_majority) {
+    struct share found = {0}, share = {0};
+    while (share.counted < count) {
+        if (sorted[share.counted++].is_failing && ++share.failing >= FAILING_MIN &&
+            (!needs_majority || 2 * share.failing > share.counted))
+            found = share;
+    }
+    return found;
+}
+
+static void report(const struct counted_endpoint *sorted, struct share share, doctor_found *found,
+                   void *ctx) {
+    struct check c;
+    check_init(&c, NULL, found, ctx);
+    buf_printf(&c.fact, "%zu of the %zu external endpoints in use are failing%s", share.failing,
+               share.counted, share.failing > NAMED_MAX ? ", such as " : ": ");
+    for (size_t i = 0, named = 0; named < NAMED_MAX; i++) {
+        if (!sorted[i].is_failing)
+            continue;
+        put_text(&c.fact, named++ > 0 ? ", " : "", sorted[i].queue, "");
+        if (sorted[i].error_class[0] != '\0')
+            buf_printf(&c.fact, " (%s)", sorted[i].error_class);
+    }
+    buf_add_str(
+        &c.fix,
+        "check this server's network, DNS and proxy, and recent changes of the events and secrets; "
+        "nixie push QUEUE --test shows an endpoint's response");
+    tell(&c, "D186", SEVERITY_CRITICAL);
+    check_release(&c);
+}
+
+void external_endpoint_findings(const struct push *push, int64_t open_since, int64_t now,
+                                doctor_found *found, void *ctx) {
+    struct census c = {.at = open_since != 0 ? open_since : now,
+                       .is_open = open_since != 0,
+                       .endpoints.max = SIZE_MAX};
+    push_visit_external(push, count_endpoint, &c);
+    if (c.failing >= FAILING_MIN) {
+        struct counted_endpoint *endpoints = (void *)c.endpoints.p;
+        const size_t count = c.endpoints.n / sizeof *endpoints;
+        qsort(endpoints, count, sizeof *endpoints, compare_endpoints);
+        const struct share outage =
+            find_outage(endpoints, count, !c.is_open || now - open_since >= SETTLING_MS);
+        if (outage.failing > 0)
+            report(endpoints, outage, found, ctx);
+    }
+    buf_release(&c.endpoints);
+}
