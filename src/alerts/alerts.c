@@ -1,6 +1,7 @@
 #include "alerts/alerts.h"
 
 #include "alerts/digest.h"
+#include "alerts/heartbeat.h"
 #include "alerts/kinds.h"
 #include "alerts/post.h"
 #include "alerts/queue_test.h"
@@ -36,6 +37,7 @@ struct alerts {
     struct server_checks server_checks;
     const char *reload_error;
     struct delivery_test *test;
+    struct heartbeat *heartbeat;
     /* Of the queues with alerts, in no order. Under the default, a queue gets one only once something fails in it. */
     struct watch **watches;
     struct hash_table by_name;
@@ -299,7 +301,9 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
         alerts_post_new(service, &a->routing,
                         (struct alerts_lookup){find_for_post, find_for_test, record_for_test, a});
     a->server = server_alerts_new(service, a->post, &a->routing);
-    a->test = delivery_test_new(service, a->post);
+    a->heartbeat = heartbeat_new(service, a->post, server_alerts_host(a->server));
+    heartbeat_configure(a->heartbeat, settings->heartbeat, a->routing.pager);
+    a->test = delivery_test_new(service, a->post, a->heartbeat);
     server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     a->defaults = alert_list_new(buf_span(&a->routing.queues));
     a->external_defaults = alert_list_new(buf_span(&a->routing.external_queues));
@@ -318,6 +322,7 @@ void alerts_configure(struct alerts *a, const struct alerts_settings *settings) 
     alert_routing_init(&a->routing, settings);
     alerts_post_configure(a->post, &a->routing);
     server_alerts_configure(a->server, &a->routing);
+    heartbeat_configure(a->heartbeat, settings->heartbeat, a->routing.pager);
     server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     const struct span defaults = buf_span(&a->routing.queues);
     if (span_equal(defaults, buf_span(&a->defaults->text)) &&
@@ -339,6 +344,7 @@ void alerts_free(struct alerts *a) {
         return;
     alerts_post_free(a->post);
     delivery_test_free(a->test);
+    heartbeat_free(a->heartbeat);
     server_alerts_free(a->server);
     for (size_t i = 0; i < a->count; i++)
         watch_free(a->watches[i]);
@@ -506,6 +512,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
         redelivery_step(&a->redelivery, a->service->engine, a->post, now);
     }
     alerts_post_turn(a->post);
+    heartbeat_turn(a->heartbeat, now);
 }
 
 void alerts_drain(struct alerts *a) {
@@ -615,7 +622,7 @@ static void add_to_test(struct alerts *a, const struct alert_list *list, const c
     }
 }
 
-const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done,
+const char *alerts_test_receivers(struct alerts *a, int64_t hold_ms, delivery_test_done *done,
                                   void *ctx) {
     if (!can_send(a))
         return CANNOT_SEND;
@@ -623,5 +630,5 @@ const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done,
         return "another test is running";
     add_to_test(a, a->defaults, a->routing.is_replaceable ? "alerts-default" : NULL);
     add_to_test(a, server_alerts_watch(a->server)->alerts, "alerts-server");
-    return delivery_test_start(a->test, server_alerts_host(a->server), done, ctx);
+    return delivery_test_start(a->test, server_alerts_host(a->server), hold_ms, done, ctx);
 }

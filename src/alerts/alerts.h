@@ -75,6 +75,7 @@ typedef void alerts_tested(void *ctx, int status, struct span error_class, struc
  * reason why it cannot. */
 const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,
                         alerts_tested *done, void *ctx);
-/* Sends a page and its recovery to each of the server's receivers, in the same way. */
-const char *alerts_test_receivers(struct alerts *a, delivery_test_done *done,
+/* Sends a page and its recovery to each of the server's receivers, in the same way, and calls the heartbeat. The recoveries
+ * wait for `hold_ms`, but `done` does not. */
+const char *alerts_test_receivers(struct alerts *a, int64_t hold_ms, delivery_test_done *done,
                                   void *ctx);

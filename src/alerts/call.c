@@ -11,7 +11,19 @@
 #include <stdio.h>
 #include <string.h>
 
+#define CALL_TIMEOUT_MS 10000
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
+
+bool alert_call_init(struct webhook_call *call, const struct alert *alert,
+                     void (*done)(struct webhook_call *)) {
+    struct url_origin origin;
+    if (!url_origin_parse(alert->url, &origin))
+        return false;
+    webhook_call_init(call, alert->url, &origin);
+    call->timeout_ms = CALL_TIMEOUT_MS;
+    call->done = done;
+    return true;
+}
 
 void alert_call_add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
                             uint64_t message_id) {

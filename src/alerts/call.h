@@ -8,6 +8,9 @@
 struct service;
 struct webhook_call;
 
+/* Returns false if the URL is invalid. */
+bool alert_call_init(struct webhook_call *call, const struct alert *alert,
+                     void (*done)(struct webhook_call *));
 /* Signs the call's body, which must be complete. */
 void alert_call_add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
                             uint64_t message_id);

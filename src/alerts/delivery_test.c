@@ -1,10 +1,12 @@
 #include "alerts/delivery_test.h"
 
 #include "alerts/causes.h"
+#include "alerts/heartbeat.h"
 #include "alerts/post.h"
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "engine/messages.h"
 #include "net/loop.h"
 #include "service/service.h"
 
@@ -19,6 +21,9 @@ struct delivery_test {
     struct alerts_post *post;
     struct tested_receiver *receivers; /* DELIVERY_TEST_RECEIVERS_MAX, or NULL between tests */
     size_t count;
+    struct heartbeat *heartbeat;
+    struct delivery_step heartbeat_step; /* skipped if there is none */
+    int64_t hold_ms;
     delivery_test_done *done; /* NULL unless it is running */
     void *ctx;
 };
@@ -37,7 +42,10 @@ static void finish_if_complete(struct delivery_test *t) {
             t->receivers[i].recovery.state == STEP_PENDING)
             return;
     }
-    t->done(t->ctx, t->receivers, t->count);
+    const struct delivery_step *heartbeat = &t->heartbeat_step;
+    if (heartbeat->state == STEP_PENDING)
+        return;
+    t->done(t->ctx, t->receivers, t->count, heartbeat->state == STEP_SKIPPED ? NULL : heartbeat);
     reset(t);
 }
 
@@ -60,6 +68,7 @@ void delivery_test_abort(struct delivery_test *t, const char *error_class, const
         set_result(&t->receivers[i].page, error_class, error);
         set_result(&t->receivers[i].recovery, error_class, error);
     }
+    set_result(&t->heartbeat_step, error_class, error);
     finish_if_complete(t);
 }
 
@@ -69,10 +78,12 @@ static void on_deadline(struct loop_timer *timer) {
                         " may be paused, or earlier alerts wait for this receiver");
 }
 
-struct delivery_test *delivery_test_new(struct service *service, struct alerts_post *post) {
+struct delivery_test *delivery_test_new(struct service *service, struct alerts_post *post,
+                                        struct heartbeat *heartbeat) {
     struct delivery_test *t = mem_alloc(sizeof *t);
     t->service = service;
     t->post = post;
+    t->heartbeat = heartbeat;
     loop_timer_init(service->loop, &t->deadline, on_deadline);
     return t;
 }
@@ -98,13 +109,16 @@ void delivery_test_add(struct delivery_test *t, const char *setting, const struc
     struct tested_receiver *r = &t->receivers[t->count++];
     snprintf(r->setting, sizeof r->setting, "%s", setting);
     r->alert = *alert;
+    r->keeps_incidents =
+        alert->format == ALERT_PAGERDUTY ||
+        (alert->format == ALERT_JSON && strcmp(setting, receiver_role_name(RECEIVER_PAGER)) == 0);
     r->alert.kind = ALERT_UNHEALTHY; /* that of the server's problems, which form no digest */
 }
 
 /* The document has the form of a server's problem, so that the receiver treats it as a real page. */
 static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, const char *host,
                         uint64_t incident, bool is_recovery) {
-    const int64_t now = service_now(t->service);
+    const int64_t now = service_now(t->service), delay_ms = is_recovery ? t->hold_ms : 0;
     struct buf summary = {.max = SIZE_MAX}, body = {.max = ALERT_BODY_MAX};
     buf_printf(&summary, "Nixie on %s%s", host,
                is_recovery ? " has recovered: the test has ended"
@@ -116,13 +130,20 @@ static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, cons
     member_put_text(&w, "server", span_str(host));
     member_put_text(&w, "problem", span_str("test"));
     member_put_text(&w, "state", span_str(is_recovery ? "healthy" : "failing"));
-    alert_put_time(&w, "at", now);
+    alert_put_time(&w, "at", now + delay_ms);
     member_put_text(&w, "summary", buf_span(&summary));
+    json_name(&w, "incident");
+    json_begin(&w, '{');
+    incident_put_key(&w, incident, is_recovery);
+    json_end(&w, '}');
     json_end(&w, '}');
     const struct alert_route route = {.is_default = true,
                                       .is_test = true,
                                       .incident = r->alert.format == ALERT_PAGERDUTY ? incident : 0,
-                                      .resolves = is_recovery};
+                                      .resolves = is_recovery,
+                                      .outlives_alert =
+                                          is_recovery && (r->keeps_incidents || delay_ms > 0),
+                                      .delay_ms = delay_ms};
     const enum err err =
         alerts_post_put(t->post, now, span_str(""), &r->alert, &route, buf_span(&body),
                         &(is_recovery ? &r->recovery : &r->page)->message_id);
@@ -131,13 +152,23 @@ static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, cons
     return err;
 }
 
+/* The call ends before the test's deadline, unless the server stops. */
+static void on_heartbeat(void *ctx, const char *error_class, const char *error) {
+    struct delivery_test *t = ctx;
+    if (!delivery_test_is_running(t))
+        return;
+    set_result(&t->heartbeat_step, error_class, error);
+    finish_if_complete(t);
+}
+
 /* Both messages are stored at once, so that no crash separates a page from its recovery. */
-const char *delivery_test_start(struct delivery_test *t, const char *host, delivery_test_done *done,
-                                void *ctx) {
+const char *delivery_test_start(struct delivery_test *t, const char *host, int64_t hold_ms,
+                                delivery_test_done *done, void *ctx) {
     if (t->count == 0)
         return "the server has no receiver: set pager and chat, or run nixie init";
     const int64_t seed[] = {service_now(t->service), loop_now(t->service->loop)};
     const uint64_t incident = hash64(span_of(seed, sizeof seed), hash64(span_str(host), 0)) | 1;
+    t->hold_ms = hold_ms;
     for (size_t i = 0; i < t->count; i++) {
         enum err err = enqueue(t, &t->receivers[i], host, incident, false);
         if (err == OK)
@@ -146,9 +177,17 @@ const char *delivery_test_start(struct delivery_test *t, const char *host, deliv
             reset(t);
             return err_text(err);
         }
+        if (hold_ms > 0) {
+            t->receivers[i].recovery.state = STEP_HELD;
+            alerts_post_retire(t->post,
+                               &t->receivers[i].alert); /* a reload may remove it meanwhile */
+        }
     }
     t->done = done;
     t->ctx = ctx;
+    const bool has_heartbeat = heartbeat_call(t->heartbeat, on_heartbeat, t);
+    t->heartbeat_step =
+        (struct delivery_step){.state = has_heartbeat ? STEP_PENDING : STEP_SKIPPED};
     loop_timer_start(&t->deadline, 1000 * DELIVERY_TEST_SECONDS);
     return NULL;
 }
@@ -162,11 +201,23 @@ static struct tested_receiver *receiver_of(const struct delivery_test *t, uint64
     return NULL;
 }
 
-/* After these failures, PagerDuty may have opened the incident nevertheless. */
+/* After these failures, the receiver may have opened the incident nevertheless. */
 static bool may_have_arrived(const struct delivery_step *page) {
     return strcmp(page->error_class, "Timeout") == 0 ||
            strcmp(page->error_class, "Transfer") == 0 ||
            strcmp(page->error_class, "Cancelled") == 0;
+}
+
+static bool needs_recovery(const struct tested_receiver *r) {
+    return r->page.state == STEP_ACCEPTED || (r->keeps_incidents && may_have_arrived(&r->page));
+}
+
+static void cancel_held_recovery(struct delivery_test *t, struct delivery_step *recovery) {
+    const struct act act = {.actor = span_str("nixie"),
+                            .reason = span_str("the test's page was not delivered")};
+    if (engine_cancel(t->service->engine, service_now(t->service), span_str(ALERTS_QUEUE),
+                      recovery->message_id, DISCARD_OBSOLETE, &act) == OK)
+        recovery->state = STEP_SKIPPED;
 }
 
 const struct alert *delivery_test_find(const struct delivery_test *t, uint64_t message_id,
@@ -175,9 +226,9 @@ const struct alert *delivery_test_find(const struct delivery_test *t, uint64_t m
     if (r == NULL)
         return NULL;
     *ret_may_send = message_id == r->page.message_id
-                        ? r->page.state == STEP_PENDING && r->recovery.state == STEP_PENDING
-                        : r->page.state == STEP_ACCEPTED ||
-                              (r->alert.format == ALERT_PAGERDUTY && may_have_arrived(&r->page));
+                        ? r->page.state == STEP_PENDING &&
+                              (r->recovery.state == STEP_PENDING || r->recovery.state == STEP_HELD)
+                        : needs_recovery(r);
     return &r->alert;
 }
 
@@ -187,5 +238,7 @@ void delivery_test_record(struct delivery_test *t, uint64_t message_id, const ch
     if (r == NULL)
         return;
     set_result(message_id == r->page.message_id ? &r->page : &r->recovery, error_class, error);
+    if (r->recovery.state == STEP_HELD && !needs_recovery(r))
+        cancel_held_recovery(t, &r->recovery);
     finish_if_complete(t);
 }

@@ -5,14 +5,16 @@
 #include "alerts/call.h"
 
 #define DELIVERY_TEST_SECONDS 30
+#define DELIVERY_TEST_HOLD_SECONDS_MAX 3600
 #define DELIVERY_TEST_RECEIVERS_MAX (2 * ALERTS_MAX)
 
 struct alerts_post;
+struct heartbeat;
 struct service;
 struct delivery_test;
 
 struct delivery_step {
-    enum { STEP_PENDING, STEP_ACCEPTED, STEP_FAILED, STEP_SKIPPED } state;
+    enum { STEP_PENDING, STEP_ACCEPTED, STEP_FAILED, STEP_SKIPPED, STEP_HELD } state;
     uint64_t message_id;
     char error_class[16], error[ALERT_ERROR_SIZE]; /* of STEP_FAILED; without secrets */
 };
@@ -20,22 +22,26 @@ struct delivery_step {
 struct tested_receiver {
     char setting[32]; /* "pager", or "alerts-server[1]" */
     struct alert alert;
+    bool keeps_incidents; /* open until their recovery */
     struct delivery_step page, recovery;
 };
 
-typedef void delivery_test_done(void *ctx, const struct tested_receiver *receivers, size_t count);
+/* `heartbeat` is NULL if the server has none. */
+typedef void delivery_test_done(void *ctx, const struct tested_receiver *receivers, size_t count,
+                                const struct delivery_step *heartbeat);
 
 /* The rest is internal to src/alerts/. */
 
-struct delivery_test *delivery_test_new(struct service *service, struct alerts_post *post);
+struct delivery_test *delivery_test_new(struct service *service, struct alerts_post *post,
+                                        struct heartbeat *heartbeat);
 void delivery_test_free(struct delivery_test *t);
 bool delivery_test_is_running(const struct delivery_test *t);
 
 /* Adds a receiver to the next test, unless it has that one. */
 void delivery_test_add(struct delivery_test *t, const char *setting, const struct alert *alert);
 /* Returns NULL and calls `done` in a later turn, or returns the reason why it cannot start. */
-const char *delivery_test_start(struct delivery_test *t, const char *host, delivery_test_done *done,
-                                void *ctx);
+const char *delivery_test_start(struct delivery_test *t, const char *host, int64_t hold_ms,
+                                delivery_test_done *done, void *ctx);
 /* Fails the pending steps of a running test. */
 void delivery_test_abort(struct delivery_test *t, const char *error_class, const char *error);
 

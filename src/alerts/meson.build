@@ -6,6 +6,7 @@ core_sources += files(
   'delivery_test.c',
   'digest.c',
   'formats.c',
+  'heartbeat.c',
   'incidents.c',
   'kinds.c',
   'notification.c',

@@ -24,7 +24,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define CALL_TIMEOUT_MS 10000
 #define BACKOFF_BASE_MS 5000
 #define BACKOFF_CAP_MS 900000
 #define RETRIES 10 /* together some 80 minutes */
@@ -51,7 +50,7 @@ struct receiver {
     unsigned eligible;     /* alerts that the next call may combine; 0: not decided yet */
     int64_t waiting_since; /* for their diagnoses; by loop_now */
     unsigned sending;      /* alerts in the current call, from the first */
-    bool is_resolving;     /* that call resolves an incident of PagerDuty */
+    bool is_resolving;     /* that call resolves an incident, and outlives its alert */
     int64_t retry_ms;      /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
     struct failing_receiver identity; /* of the current call */
@@ -224,13 +223,9 @@ struct webhook_client *alerts_post_client(const struct alerts_post *p) {
 bool alerts_post_add_call(struct alerts_post *p, struct webhook_call *call,
                           void (*done)(struct webhook_call *), const struct alert_event *event,
                           uint64_t message_id) {
-    struct url_origin origin;
-    if (!url_origin_parse(event->alert->url, &origin))
+    if (!alert_call_init(call, event->alert, done))
         return false;
-    webhook_call_init(call, event->alert->url, &origin);
-    call->timeout_ms = CALL_TIMEOUT_MS;
-    call->done = done;
-    call->is_trusted = is_trusted(p, &origin, event->resolves);
+    call->is_trusted = is_trusted(p, &call->origin, event->resolves);
     alert_event_write(event, p->service->desk_url, &call->body);
     alert_call_add_headers(p->service, call, event->alert, message_id);
     webhook_client_add(p->client, call);

@@ -22,6 +22,7 @@ struct alerts_settings {
     struct span receivers[RECEIVER_ROLES]; /* FORMAT:TARGET, or a JSON object */
     struct span defaults;                  /* `alerts-default`: a JSON array of alerts */
     struct span server;                    /* `alerts-server`, in the same form */
+    struct span heartbeat;                 /* a URL */
     int64_t backup_interval_ms;            /* 0: no backup is expected */
 };
 

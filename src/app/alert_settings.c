@@ -3,11 +3,13 @@
 #include "base/json_member.h"
 #include "model/policy/value_advice.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
     SET_PAGER,
     SET_CHAT,
+    SET_HEARTBEAT,
     SET_BACKUP_INTERVAL,
     SET_ALERTS_DEFAULT,
     SET_ALERTS_SERVER,
@@ -30,6 +32,12 @@ const struct setting alert_rows[] = {
      .otherwise = "none",
      .help =
          "receiver of unhealthy queues, new causes and the server's problems, such as slack:URL"},
+    {.name = "heartbeat",
+     .value = "URL",
+     .id = SET_HEARTBEAT,
+     .traits = SETTING_LIVE | SETTING_SECRET,
+     .otherwise = "none",
+     .help = "dead man's switch: called every minute while the server can store and send a page"},
     {.name = "backup-interval",
      .value = "SECONDS",
      .id = SET_BACKUP_INTERVAL,
@@ -56,12 +64,26 @@ const struct setting alert_rows[] = {
     {0},
 };
 
+bool alert_heartbeat_check(const char *text, struct trouble *t) {
+    char url[ALERT_URL_MAX + 1];
+    const bool fits = snprintf(url, sizeof url, "%s", text) <= ALERT_URL_MAX;
+    return (fits && alert_url_is_valid(span_str(url)) &&
+            url_origin_parse(url, &(struct url_origin){0})) ||
+           trouble_say(
+               t,
+               "must be a URL of at most %d ASCII characters; write a value such as https://example.com/ping/XXXX",
+               ALERT_URL_MAX);
+}
+
 bool alert_settings_set(struct alerts_settings *s, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_PAGER:
     case SET_CHAT:
         s->receivers[id == SET_PAGER ? RECEIVER_PAGER : RECEIVER_CHAT] = span_str(text);
         return true;
+    case SET_HEARTBEAT:
+        s->heartbeat = span_str(text);
+        return text[0] == '\0' || alert_heartbeat_check(text, t);
     case SET_BACKUP_INTERVAL:
         s->backup_interval_ms = 0;
         return span_equal_str(span_str(text), "off") ||

@@ -8,6 +8,8 @@ extern const struct setting alert_rows[];
 bool alert_settings_set(struct alerts_settings *s, int id, const char *text, struct trouble *t);
 /* Validates one value of `pager` or `chat`. The error contains no secret. */
 bool alert_receiver_check(enum receiver_role role, const char *text, struct trouble *t);
+/* The same for `heartbeat`. */
+bool alert_heartbeat_check(const char *text, struct trouble *t);
 /* Validates them together, once all are set. */
 bool alert_settings_check(const struct alerts_settings *s, const struct settings *settings,
                           struct trouble *t);

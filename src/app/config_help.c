@@ -11,7 +11,7 @@ static const struct group {
 } groups[] = {
     {"Basics", {"config", "data", "require-data", "durability", "check", "help"}},
     {"Defaults for all queues", {"default.*", "protect", "objectives-default"}},
-    {"Alerts", {"pager", "chat", "backup-interval", "desk-url", "alerts-*"}},
+    {"Alerts", {"pager", "chat", "heartbeat", "backup-interval", "desk-url", "alerts-*"}},
     {"HTTP and access", {"http", "http-names", "token*", "trust-loopback", "tls-*", "insecure"}},
     {"Single sign-on", {"sso-*"}},
     {"RabbitMQ and Service Bus clients", {"amqp*", "servicebus-*"}},

@@ -169,6 +169,7 @@ static const struct {
     {"pager", NULL},
     {"chat", NULL},
     {"backup-interval", NULL},
+    {"heartbeat", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

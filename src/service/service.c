@@ -76,6 +76,13 @@ void service_probe_disk(struct service *s) {
         log_force_mark(s->log);
 }
 
+uint64_t service_write_mark(struct service *s) {
+    if (!log_has_room(s->log, LOG_USE_ALERT, 0))
+        return 0;
+    log_force_mark(s->log);
+    return log_end(s->log);
+}
+
 /* data-max-bytes less the reserve, so that alerts fire before messages are refused. The file
  * system's free space already excludes it. 0 = no limit. */
 static uint64_t usable_limit(const struct service *s) {

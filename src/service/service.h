@@ -152,6 +152,8 @@ bool service_defers_background(const struct service *s);
 bool service_is_hung(const struct service *s);
 /* Writes to the log, so that even an idle server notices a hung disk. */
 void service_probe_disk(struct service *s);
+/* The same on a full disk too. Returns the position after the write, or 0 if not even an alert would fit. */
+uint64_t service_write_mark(struct service *s);
 
 /* For metrics. */
 #define DISK_SYNC_BUCKETS 16

@@ -124,6 +124,7 @@ def provoke(client, queue):
     yield one("get", "/session")
     yield one("get", "/clock")
     yield one("post", "/alerts/test")
+    yield one("post", "/alerts/test", {"hold_seconds": -1})
     for path in ("/clock/release", "/clock/reset"):
         yield one("post", path, {"reason": "a test"})
         yield one("post", path, {"colour": 1})

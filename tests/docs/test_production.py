@@ -24,7 +24,7 @@ openssl req -x509 -newkey rsa:2048 -nodes -days "$1" -subj /CN=nixie.example.com
     -CA ~/ca.pem -CAkey ~/ca.key -addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:nixie.example.com,DNS:*.example.com'
 END
 sh issue 90
-touch shell-state pager chat
+touch shell-state pager chat heartbeat
 cat >receiver.py <<'END'
 import http.server
 
@@ -82,6 +82,8 @@ INSTALL, INIT, PROVE_ALERTS, UPLOAD, REHEARSE_RESTORE, DOCTOR = BLOCKS
 MOCK_PAGER = json.dumps({"format": "pagerduty", "url": "http://127.0.0.1:8000/pager", "routing_key": "0" * 32})
 INIT = guides.replaced(INIT, "pagerduty:KEY", f"'{MOCK_PAGER}'")
 INIT = guides.replaced(INIT, "https://hooks.slack.com/services/PATH", "http://127.0.0.1:8000/chat")
+INIT = guides.replaced(INIT, "https://hc-ping.com/UUID", "http://127.0.0.1:8000/heartbeat")
+PROVE_ALERTS = guides.replaced(PROVE_ALERTS, "--hold 2m", "--hold 2s")
 UPLOAD = guides.replaced(UPLOAD, "https://s3.example.com/nixie-backups", BUCKET)
 UPLOAD = guides.replaced(UPLOAD, "=PASSWORD", f"='{PASSWORD}'")
 
@@ -116,8 +118,10 @@ def test_the_page_has_at_most_twelve_commands_and_no_json_or_unit():
 def test_the_page_leads_to_a_page_and_a_restored_backup_and_a_lost_machine_is_replaced(archive, tmp_path):
     with new_machine(archive, tmp_path / "lost", with_s3=True) as shell:
         shell(START_S3 + INSTALL + INIT + PROVE_ALERTS)
+        await_alert(shell, "pager", "resolve")
+        await_alert(shell, "chat", "has recovered")
         assert re.findall(r'"event_action":"(\w+)"', shell("cat pager")) == ["trigger", "resolve"]
-        assert len(shell("cat chat").splitlines()) == 2
+        assert len(shell("cat chat").splitlines()) == 2 and '"kind":"heartbeat"' in shell("cat heartbeat")
         assert shell("systemctl is-enabled nixie nixie-backup.timer") == "enabled\nenabled\n"
         assert "OnCalendar=*-*-* *:00:00" in shell("systemctl is-active nixie-backup.timer; systemctl show nixie-backup.timer")
         shell("systemctl stop nixie-backup.timer")  # the next full hour must not add a run

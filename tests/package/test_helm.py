@@ -72,18 +72,18 @@ def test_settings_secrets_and_tls(tmp_path):
 
 
 def test_the_recommended_values_are_the_settings_of_init(tmp_path):
-    pager, chat = "json:http://127.0.0.1:9/pager", "slack:http://127.0.0.1:9/chat"
+    pager, chat, heartbeat = "json:http://127.0.0.1:9/pager", "slack:http://127.0.0.1:9/chat", "http://127.0.0.1:9/heartbeat"
     values = guide_values("Recommended configuration")
     files = values["secrets"]["settings"]["files"]
-    assert re.findall(r"^\w+", files["nixie.conf"], re.MULTILINE) == ["pager", "chat"]
-    files["nixie.conf"] = f"pager = {pager}\nchat = {chat}\n"
+    assert re.findall(r"^\w+", files["nixie.conf"], re.MULTILINE) == ["pager", "chat", "heartbeat"]
+    files["nixie.conf"] = f"pager = {pager}\nchat = {chat}\nheartbeat = {heartbeat}\n"
     Pod(render(values), SERVER, tmp_path).start().stop()
 
     def settings(*more):
         return portable(effective_settings(*Pod(render(values, *more), SERVER, tmp_path).command()[2:]))
 
     later = yaml.safe_load(guides.samples("kubernetes.md", "yaml", "docs/operations")[1])
-    expected = recommended_settings(tmp_path / "init", "--pager", pager, "--chat", chat)
+    expected = recommended_settings(tmp_path / "init", "--pager", pager, "--chat", chat, "--heartbeat", heartbeat)
     assert settings(later) == {**expected, "backup-interval": "1h"}
     assert settings({"settings": {"default.max_retries": 5}})["default.max_retries"] == "5"
     assert "--default." not in json.dumps(pod_template())

@@ -53,6 +53,7 @@ static void print_help(void) {
         "options:\n"
         "  --pager RECEIVER  where pages go, such as pagerduty:KEY\n"
         "  --chat RECEIVER   where warnings go, such as slack:URL, teams:URL or json:URL\n"
+        "  --heartbeat URL   a service that alerts you when the server stops calling it\n"
         "  --tls-cert FILE   PEM certificate chain; the server then accepts other machines\n"
         "  --tls-key FILE    its private key\n"
         "  --host NAME       the server's host name (default: the certificate's first)\n"
@@ -67,13 +68,14 @@ static void print_help(void) {
 
 static bool read_arguments(struct init *n, int argc, char **argv) {
     enum { FIRST_TEXT = 256 };
-    const char **const texts[] = {&n->setup.pager, &n->setup.chat, &n->tls_cert, &n->tls_key,
-                                  &n->host};
+    const char **const texts[] = {&n->setup.pager, &n->setup.chat, &n->tls_cert,
+                                  &n->tls_key,     &n->host,       &n->setup.heartbeat};
     static const struct option options[] = {{"pager", required_argument, NULL, FIRST_TEXT},
                                             {"chat", required_argument, NULL, FIRST_TEXT + 1},
                                             {"tls-cert", required_argument, NULL, FIRST_TEXT + 2},
                                             {"tls-key", required_argument, NULL, FIRST_TEXT + 3},
                                             {"host", required_argument, NULL, FIRST_TEXT + 4},
+                                            {"heartbeat", required_argument, NULL, FIRST_TEXT + 5},
                                             {"system", no_argument, NULL, 's'},
                                             {"help", no_argument, NULL, 'h'},
                                             {0}};
@@ -110,6 +112,11 @@ static bool check_receiver(enum receiver_role role, const char *text) {
     struct trouble t;
     return text == NULL || alert_receiver_check(role, text, &t) ||
            init_fail("--%s: %s", receiver_role_name(role), t.text);
+}
+
+static bool check_heartbeat(const char *text) {
+    struct trouble t;
+    return text == NULL || alert_heartbeat_check(text, &t) || init_fail("--heartbeat: %s", t.text);
 }
 
 static bool choose_paths(struct init *n) {
@@ -255,7 +262,7 @@ static bool plan_existing(struct init *n) {
 static bool plan(struct init *n) {
     const struct setup *s = &n->setup;
     if (!check_receiver(RECEIVER_PAGER, s->pager) || !check_receiver(RECEIVER_CHAT, s->chat) ||
-        !choose_paths(n) || !plan_tls(n))
+        !check_heartbeat(s->heartbeat) || !choose_paths(n) || !plan_tls(n))
         return false;
     const bool has_config = path_exists(s->config);
     if (has_config && !path_read(s->config, &n->existing))

@@ -19,9 +19,18 @@ struct lines {
     struct line items[LINES_MAX]; /* up to the first without a name */
 };
 
-static struct lines recommend(const struct setup *s) {
+/* Copies lines up to the first without a name. */
+static void append(struct lines *lines, const struct line *added) {
+    struct line *end = lines->items;
+    while (end->name != NULL)
+        end++;
+    while (added->name != NULL)
+        *end++ = *added++;
+}
+
+static void recommend_server(const struct setup *s, struct lines *ret) {
     const bool has_tls = s->tls_cert[0] != '\0';
-    return (struct lines){{
+    const struct line lines[] = {
         {.name = "data", .value = s->data, .comment = "Where the queues and messages are stored."},
         {.name = "require-data",
          .value = "true",
@@ -70,6 +79,13 @@ static struct lines recommend(const struct setup *s) {
          .comment =
              "Page once for each cause whose dead letters nobody has redriven, discarded, acknowledged\n"
              "# or muted within a day."},
+        {0},
+    };
+    append(ret, lines);
+}
+
+static void recommend_alerts(const struct setup *s, struct lines *ret) {
+    const struct line lines[] = {
         {.name = "pager",
          .value = s->pager,
          .example = "pagerduty:KEY",
@@ -81,11 +97,25 @@ static struct lines recommend(const struct setup *s) {
          .replaces = {"alerts-default", "alerts-server"},
          .comment =
              "Receives earlier warnings, new causes of failure and the server's own problems."},
+        {.name = "heartbeat",
+         .value = s->heartbeat,
+         .example = "URL",
+         .comment =
+             "Called every minute, so that another service can tell you when this server is down."},
         {.name = "backup-interval",
          .value = s->is_system ? "1h" : NULL,
          .example = "1h",
          .comment = "Page after three such intervals without a successful `nixie backup`."},
-    }};
+        {0},
+    };
+    append(ret, lines);
+}
+
+static struct lines recommend(const struct setup *s) {
+    struct lines lines = {0};
+    recommend_server(s, &lines);
+    recommend_alerts(s, &lines);
+    return lines;
 }
 
 static bool parse_line(struct span text, struct settings_line *ret) {

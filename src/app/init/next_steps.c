@@ -83,6 +83,9 @@ void next_steps_print_new(const struct setup *s, const char *program) {
     print_backup_note(s);
     if (s->pager == NULL)
         print_no_pager(s);
+    else if (s->heartbeat == NULL)
+        printf("\nNothing will tell you when this server is down. Set heartbeat in %s.\n",
+               s->config);
 }
 
 static void print_if_different(struct span existing, const char *name, const char *given) {
@@ -112,6 +115,7 @@ void next_steps_print_existing(const struct setup *s, const char *program, struc
                s->directory);
     print_if_different(existing, "pager", s->pager);
     print_if_different(existing, "chat", s->chat);
+    print_if_different(existing, "heartbeat", s->heartbeat);
     print_if_different(existing, "tls-cert", s->tls_cert);
     if (!lines_find(existing, "backup-interval", NULL))
         print_backup_note(s);

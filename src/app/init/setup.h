@@ -9,7 +9,7 @@
 /* Paths are absolute. Texts that do not apply are empty. */
 struct setup {
     bool is_system;
-    const char *pager, *chat; /* NULL if not given */
+    const char *pager, *chat, *heartbeat; /* NULL if not given */
     char directory[PATH_MAX], config[PATH_MAX], token[PATH_MAX], data[PATH_MAX];
     char tls_cert[PATH_MAX], tls_key[PATH_MAX]; /* where the server reads them */
     char url[SETUP_HOST_BYTES + 16]; /* of the server, if it is not the clients' default */

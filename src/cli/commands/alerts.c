@@ -5,9 +5,23 @@
 #include "cli/out.h"
 #include "cli/remote.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 enum { WAIT_SECONDS = 35 }; /* more than the server's deadline */
+
+static int64_t hold_seconds;
+
+static const struct option_spec options[] = {
+    {.name = "hold",
+     .value = "DURATION",
+     .seconds = &hold_seconds,
+     .min = 1,
+     .max = 3600,
+     .is_whole = true,
+     .help = "keep the page open this long, so that the pager has time to call somebody"},
+    OPTION_END,
+};
 
 static const struct column columns[] = {
     {.title = "RECEIVER", .member = "setting"},
@@ -16,14 +30,38 @@ static const struct column columns[] = {
     {.title = "RECOVERY", .member = "recovery.result"},
 };
 
-static void print_failure(const struct cli *cli, const struct json *receiver, const char *name) {
-    const struct json *step = json_get(receiver, name);
-    const struct span setting = reply_text(receiver, "setting"), error = reply_text(step, "error"),
+static void print_failure(const struct cli *cli, struct span setting, const char *name,
+                          const struct json *step) {
+    const struct span error = reply_text(step, "error"),
                       error_class = reply_text(step, "error_class");
     if (error_class.n > 0)
         cli_error(cli, "%.*s: the %s failed: %.*s: %.*s", (int)setting.n, (const char *)setting.p,
                   name, (int)error_class.n, (const char *)error_class.p, (int)error.n,
                   (const char *)error.p);
+}
+
+static bool has_result(const struct json *step, const char *result) {
+    return span_equal_str(reply_text(step, "result"), result);
+}
+
+static void print_notes(const struct cli *cli, const struct json *reply) {
+    const struct json *receivers = member_array(reply, "receivers"),
+                      *heartbeat = json_get(reply, "heartbeat");
+    bool is_held = false;
+    for (size_t i = 0; i < json_count(receivers); i++) {
+        const struct json *receiver = json_at(receivers, i),
+                          *recovery = json_get(receiver, "recovery");
+        print_failure(cli, reply_text(receiver, "setting"), "page", json_get(receiver, "page"));
+        print_failure(cli, reply_text(receiver, "setting"), "recovery", recovery);
+        is_held |= has_result(recovery, "held");
+    }
+    print_failure(cli, span_str("heartbeat"), "call", heartbeat);
+    if (has_result(heartbeat, "accepted"))
+        cli_note(cli, "the heartbeat was accepted");
+    if (is_held)
+        cli_note(cli, "the server sends the held recoveries in %" PRId64 " s", hold_seconds);
+    if (span_equal_str(reply_text(json_at(receivers, 0), "setting"), "chat"))
+        cli_note(cli, "the server has no pager, so a missed objective pages nobody");
 }
 
 static int run_alerts(struct cli *cli, char **args) {
@@ -32,6 +70,8 @@ static int run_alerts(struct cli *cli, char **args) {
     struct remote *r = cli->remote;
     remote_begin(r);
     buf_add_str(&r->path, "/alerts/test");
+    if (hold_seconds > 0)
+        buf_printf(&r->body, "{\"hold_seconds\":%" PRId64 "}", hold_seconds);
     remote_run(r, "POST", WAIT_SECONDS);
     const int code = remote_check(r, NULL);
     if (code >= 0)
@@ -42,12 +82,7 @@ static int run_alerts(struct cli *cli, char **args) {
     out_items(&o, receivers);
     const int result =
         out_finish(&o, member_is_true(r->reply, "succeeded") ? CLI_DONE : CLI_FAILED);
-    for (size_t i = 0; i < json_count(receivers); i++) {
-        print_failure(cli, json_at(receivers, i), "page");
-        print_failure(cli, json_at(receivers, i), "recovery");
-    }
-    if (span_equal_str(reply_text(json_at(receivers, 0), "setting"), "chat"))
-        cli_note(cli, "the server has no pager, so a missed objective pages nobody");
+    print_notes(cli, r->reply);
     return result;
 }
 
@@ -57,9 +92,12 @@ const struct command alerts_command = {
     .usage = "test [options]",
     .help =
         "The receivers are those of pager and chat, or of alerts-default and alerts-server, but not a queue's own. The page is a real one,\n"
-        "so it may notify the person on call. Exits 0 only if there is a receiver, and each accepts both messages.\n",
-    .examples = "  nixie alerts test\n",
+        "so it may notify the person on call. The heartbeat is called too. Exits 0 only if there is a receiver, and every call\n"
+        "is accepted. With --hold, the command does not wait for the recoveries.\n",
+    .examples = "  nixie alerts test\n"
+                "  nixie alerts test --hold 2m\n",
     .args_min = 1,
     .args_max = 1,
+    .options = options,
     .run = run_alerts,
 };

@@ -11,7 +11,7 @@ from lib.http_proxy import RecordingProxy
 from lib.observe import eventually
 from lib.server import run
 from lib.storage import server_env
-from lib.webhooks import Endpoint
+from lib.webhooks import Endpoint, reload
 
 
 @pytest.fixture
@@ -156,3 +156,53 @@ def test_a_paused_queue_of_alerts_fails_and_pages_nobody_later(line, pager, chat
     line.client.post("/queues/nixie.alerts/resume", {})
     settle(line)
     assert actions(pager) == ["resolve"] and chat.received == []
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_held_page_stays_open_for_its_time(line, pager, chat, restarts):
+    done = command(line, "--hold", "2m")
+    assert (done.returncode, results(done)) == (0, {"pager": ("accepted", "held"), "chat": ("accepted", "held")})
+    assert "sends the held recoveries in 120 s" in done.stderr
+    if restarts:
+        line.restart()
+    line.wait(119 - line.seconds)
+    assert [m["status"] for m in line.alerts()] == ["succeeded", "pending"] * 2
+    line.wait(1)
+    line.await_delivery()
+    assert actions(pager) == ["trigger", "resolve"] and len({body["dedup_key"] for body in bodies(pager)}) == 1
+    page, recovery = (body["incident"] for body in bodies(chat))
+    assert (page["resolved"], recovery) == (False, {"key": page["key"], "resolved": True})
+
+
+def test_a_refused_page_is_not_held(line, pager):
+    pager.status = 400
+    done = command(line, "--hold", "2m")
+    assert (done.returncode, results(done)["pager"]) == (1, ("failed", "skipped"))
+    line.wait(120)
+    eventually(lambda: all(m["status"] in ("succeeded", "discarded") for m in line.alerts()))
+    assert actions(pager) == ["trigger"]
+
+
+def test_a_held_page_is_resolved_at_a_pager_that_was_replaced(new_site):
+    site = new_site()
+    assert command(site, "--hold", "2m").returncode == 0 and len(site.open_keys()) == 1
+    reload(site.server, site.config, f"chat = json:{site.chat.url}\n")
+    site.run(120)
+    assert site.open_keys() == set()
+
+
+def test_after_a_crash_a_json_pager_gets_the_recovery(new_site, background):
+    site = new_site()
+    site.pager.status = None
+    running = background(site)
+    site.pager.take()
+    site.pager.status = 200
+    site.restart()
+    assert running.result().returncode != 0
+    settle(site)
+    assert [body["incident"]["resolved"] for body in bodies(site.pager)] == [False, True]
+
+
+def test_the_hold_is_limited(line, pager):
+    assert command(line, "--hold", "2h").returncode == 2
+    assert line.client.post("/alerts/test", {"hold_seconds": 3601}).status == 422 and pager.received == []

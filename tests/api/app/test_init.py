@@ -58,6 +58,14 @@ def test_the_file_has_the_recommended_lines_with_comments(tmp_path: pathlib.Path
     assert len({(parent / "token").read_text() for parent in (folder, tmp_path / "other")}) == 2
 
 
+def test_the_heartbeat_is_written_or_recommended(tmp_path: pathlib.Path) -> None:
+    url = "http://127.0.0.1:9/ping?a=b"
+    assert "Set heartbeat" not in init(tmp_path / "with", *RECEIVERS, "--heartbeat", url)
+    assert written_settings(tmp_path / "with/nixie.conf")["heartbeat"] == url
+    assert "Set heartbeat" in init(tmp_path / "without", *RECEIVERS)
+    assert f"\nheartbeat = {url}\n" in init(tmp_path / "without", "--heartbeat", url)
+
+
 @pytest.mark.parametrize("has_tls", [False, True])
 def test_the_printed_commands_lead_to_a_page_and_a_worker(tmp_path: pathlib.Path, has_tls: bool) -> None:
     """The environment moves the server to free ports."""
@@ -167,6 +175,7 @@ def test_odd_characters_survive(tmp_path: pathlib.Path, name: str) -> None:
     (["new", *RECEIVERS, "--chat", "json:http://127.0.0.1:9/"], "--chat is given twice"),
     (["new", "--pager", "secret"], "--pager: "),
     (["new", "--chat", "slack:secret"], "--chat: "),
+    (["new", "--heartbeat", "secret"], "--heartbeat: must be a URL"),
     (["new\nline"], "cannot be written in nixie.conf"),
     (["a'\" #b"], "cannot be written in nixie.conf"),
     (["new", "--tls-cert", "a.crt"], "must be given together"),

@@ -43,7 +43,7 @@
 {{- if not .Values.secrets.token -}}
 {{- $_ := required "secrets.token is required: set secrets.token.existing or secrets.token.files.token" "" -}}
 {{- end -}}
-{{- range list "amqp-user" "sqs-key" "servicebus-key" "pager" "chat" "alerts-default" "alerts-server" -}}
+{{- range list "amqp-user" "sqs-key" "servicebus-key" "pager" "chat" "heartbeat" "alerts-default" "alerts-server" -}}
 {{- if hasKey $settings . }}{{ fail (printf "settings.%s would be visible in the command line: put it into secrets.settings" .) }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := $settings -}}

@@ -1,0 +1,24 @@
+/* The setting `heartbeat`: calls a URL every minute while the server can store and deliver a page (src/alerts/README.md#heartbeat).
+ * Internal to src/alerts/. Loop thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+struct alerts_post;
+struct service;
+struct heartbeat;
+
+/* `host` is borrowed. */
+struct heartbeat *heartbeat_new(struct service *service, struct alerts_post *post,
+                                const char *host);
+/* `url` is valid or empty, and is copied. `pager` is an alert_receiver_id, or 0. */
+void heartbeat_configure(struct heartbeat *h, struct span url, uint64_t pager);
+/* Call it after alerts_post_free, which ends its calls. */
+void heartbeat_free(struct heartbeat *h);
+
+void heartbeat_turn(struct heartbeat *h, int64_t now);
+
+/* `error_class` is empty after a success. Neither text contains a secret. */
+typedef void heartbeat_done(void *ctx, const char *error_class, const char *error);
+/* Calls the URL at once, and `done` in a later turn. Returns false if there is no URL. */
+bool heartbeat_call(struct heartbeat *h, heartbeat_done *done, void *ctx);

@@ -1,0 +1,150 @@
+"""The setting heartbeat. tests/cluster/test_heartbeat_failover.py has the cluster without Kafka."""
+import contextlib
+import json
+
+import pytest
+
+from lib.alerting import SMALL_DISK, bodies
+from lib.client import Client, at
+from lib.hung_disk import HungDisk
+from lib.observe import eventually
+from lib.receivers import HOUR, MINUTE, receiver_lines
+from lib.server import run
+from lib.storage import server_env
+from lib.webhooks import Endpoint, reload
+
+
+@pytest.fixture
+def monitor():
+    with Endpoint(200) as mock:
+        yield mock
+
+
+@pytest.fixture
+def serve(new_site, monitor):
+    def begin(*flags, **options):
+        return new_site(*flags, settings=f"heartbeat = {monitor.url}/SECRETPATH\n", **options)
+    return begin
+
+
+def calls_in(site, monitor, *steps):
+    """The calls that these steps cause. To see a call that should not happen, it waits for a later write and a later call."""
+    before = len(monitor.received)
+    for seconds in steps:
+        site.run(seconds)
+        assert site.client.put("/queues/probe", {"owner": str(site.seconds)}).status < 300  # after the heartbeat's write
+    probe = {"alerts": [{"kind": "rate", "url": site.chat.url}]}
+    assert site.client.post("/queues/probe/alerts/test", probe).json["error_class"] is None
+    return len(monitor.received) - before
+
+
+def test_it_is_called_every_minute(serve, monitor):
+    site = serve()
+    assert calls_in(site, monitor, MINUTE - 1) == 0
+    site.run(1)
+    request = monitor.take()
+    assert (request.path, json.loads(request.body)["kind"]) == ("/hook/SECRETPATH", "heartbeat")
+    for seconds in MINUTE + 2, MINUTE - 2, HOUR:
+        site.run(seconds)
+        monitor.take()
+    assert calls_in(site, monitor, MINUTE - 1) == 0 and len(monitor.received) == 4
+
+
+def test_it_stops_with_the_server_and_resumes_only_once_that_stays_up(serve, monitor):
+    site = serve()
+    site.run(MINUTE)
+    monitor.take()
+    for _ in range(3):
+        site.restart()
+        assert calls_in(site, monitor, MINUTE - 2) == 0
+    site.run(2)
+    monitor.take()
+
+
+def test_it_stops_while_the_disk_hangs(serve, monitor, tmp_path):
+    disk = HungDisk(tmp_path)
+    site = serve("--disk-timeout", 1, env=disk.env)
+    site.run(MINUTE)
+    monitor.take()
+    disk.hang()
+    with contextlib.closing(Client(site.server)) as client:
+        client.get("/queues", now=at(site.seconds + MINUTE))
+        eventually(lambda: client.get("/readyz").status == 503)
+    assert len(monitor.received) == 1
+    disk.recover()
+    monitor.take()
+
+
+def test_it_stops_while_the_pager_is_unreachable(serve, monitor):
+    site = serve()
+    site.run(MINUTE)
+    monitor.take()
+    site.pager.status = 503
+    site.client.queue("orders").put(objectives={"finish_seconds": 10})
+    site.client.queue("orders").enqueue("x")
+    site.run(20)
+    assert site.pager.received and calls_in(site, monitor, *[MINUTE] * 12) == 0 and "the heartbeat stops" in site.server.stderr()
+    site.restart()
+    assert calls_in(site, monitor, MINUTE, MINUTE) == 0
+    site.pager.status = 200
+    site.run(15 * MINUTE, MINUTE)
+    monitor.take()
+
+
+def test_it_continues_while_only_the_chat_is_unreachable(serve, monitor):
+    site = serve()
+    site.chat.status = 503
+    site.fail("orders", "KeyError")
+    for _ in range(3):
+        site.run(MINUTE)
+        monitor.take()
+    assert site.chat.received
+
+
+def test_it_continues_on_a_full_disk_because_that_pages(serve, monitor):
+    site = serve(*SMALL_DISK)
+    site.client.put("/queues/backlog", {"alerts": []})
+    site.fill(20000, 1)
+    site.run(1, MINUTE)
+    monitor.take()
+    assert [page["problem"] for page in site.pages()] == ["disk"]
+
+
+def test_a_server_without_outbound_calls_makes_none(serve, monitor):
+    site = serve("--outbound", "off")
+    site.run(MINUTE, MINUTE)
+    site.server.stop()
+    assert monitor.received == []
+
+
+def test_a_reload_moves_or_ends_it(serve, monitor):
+    site = serve()
+    with Endpoint(200) as other:
+        reload(site.server, site.config, f"{receiver_lines(site.pager, site.chat)}heartbeat = {other.url}\n")
+        site.run(MINUTE)
+        other.take()
+        reload(site.server, site.config, receiver_lines(site.pager, site.chat))
+        assert calls_in(site, other, MINUTE, MINUTE) == 0 and monitor.received == []
+
+
+@pytest.mark.parametrize("status", [200, 404])
+def test_the_test_of_the_alerts_calls_it(serve, monitor, status):
+    site = serve()
+    monitor.status = status
+    done = run("alerts", "test", env=server_env(site.server))
+    assert [body["kind"] for body in bodies(monitor)] == ["heartbeat"] and done.returncode == (status != 200)
+    assert ("the heartbeat was accepted" if status == 200 else "heartbeat: the call failed: Http404") in done.stderr
+
+
+def test_the_url_is_a_secret(serve, monitor):
+    site = serve()
+    monitor.status = None
+    site.run(MINUTE)
+    monitor.take().respond(404, b"no check at /hook/SECRETPATH")
+    eventually(lambda: "the heartbeat was not delivered: Http404" in site.server.stderr())
+    printed = [run("serve", "--check", *flags) for flags in (["--config", site.config], ["--heartbeat", "hc.example/SECRETPATH"])]
+    assert [done.returncode for done in printed] == [0, 2] and "--heartbeat: must be a URL" in printed[1].stderr
+    shown = [site.client.get(path).body for path in ("/config", "/doctor", "/audit")]
+    shown += [text.encode() for text in (site.server.stderr(), *(done.stdout + done.stderr for done in printed))]
+    shown += [path.read_bytes() for path in site.server.data.rglob("*") if path.is_file()]
+    assert not any(b"SECRETPATH" in text for text in shown)
