@@ -45,8 +45,7 @@ struct alerts {
     uint64_t charged_bytes; /* of all watches */
     size_t next;            /* where the next look begins */
     int64_t look_at;        /* not before */
-    struct alert_list *defaults, *external_defaults,
-        *none;              /* the first two as in struct alert_routing */
+    struct alert_list *defaults, *external_defaults, *none;
     int64_t defaults_since; /* 0: no sweep has applied them yet */
     struct buf swept_to;    /* the name of a queue */
     uint64_t cause_events;  /* engine_cause_event_count at `scanned_at` */

@@ -37,8 +37,7 @@ struct alert_position alert_position_of(uint64_t id, struct span headers, struct
         /* A page of any queue would reopen a shared key after its last recovery. */
         if (kind == ALERT_OBJECTIVE && key != 0)
             position.subject = key;
-        position.resolved_key =
-            position.is_recovery && member_is_true(incident, "resolved") ? key : 0;
+        position.resolved_key = member_is_true(incident, "resolved") ? key : 0;
         json_free(root);
     }
     json_free(members);

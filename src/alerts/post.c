@@ -411,7 +411,8 @@ static bool withhold(struct alerts_post *p, const struct claimed_alert *a) {
     const struct alert_opposites opposites =
         alert_order_opposites(&p->order, a->position, service_now(p->service));
     if (is_outdated && !opposites.has_later) {
-        if (a->position.resolved_key != 0 && queued.event.alert->format == ALERT_JSON)
+        if (is_recovery && a->position.resolved_key != 0 &&
+            queued.event.alert->format == ALERT_JSON)
             keep_key_open(&queued, a->position.resolved_key);
         alert_order_remove(&p->order, a->position);
         dispatch_complete(a->dispatch,
