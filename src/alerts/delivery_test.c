@@ -179,8 +179,8 @@ const char *delivery_test_start(struct delivery_test *t, const char *host, int64
         }
         if (hold_ms > 0) {
             t->receivers[i].recovery.state = STEP_HELD;
-            alerts_post_retire(t->post,
-                               &t->receivers[i].alert); /* a reload may remove it meanwhile */
+            /* A reload may remove the receiver meanwhile. */
+            alerts_post_retire(t->post, &t->receivers[i].alert);
         }
     }
     t->done = done;

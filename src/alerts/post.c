@@ -148,11 +148,13 @@ bool alerts_post_is_lost(struct engine *e, uint64_t message_id, int64_t raised_a
 }
 
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {
-    if (alerts_post_find_retired(p, alert_receiver_id(alert)) != NULL)
-        return;
+    const struct alert *known = alerts_post_find_retired(p, alert_receiver_id(alert));
     if (p->retired == NULL)
         p->retired = mem_alloc(RETIRED_MAX * sizeof *p->retired);
-    p->retired[p->retired_count++ % RETIRED_MAX] = *alert;
+    /* A known receiver may have a new secret. */
+    const size_t i =
+        known != NULL ? (size_t)(known - p->retired) : p->retired_count++ % RETIRED_MAX;
+    p->retired[i] = *alert;
 }
 
 /* -- out ------------------------------------------------------------------------------------- */

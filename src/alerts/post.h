@@ -36,8 +36,8 @@ struct alert_route {
     bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
-    bool
-        outlives_alert; /* a resolution that is sent even after its alert was removed, as those of PagerDuty are */
+    /* A resolution that is sent even after its alert was removed, as those of PagerDuty are. */
+    bool outlives_alert;
     int64_t delay_ms;
     bool
         is_notice; /* it has the header `notice`, and is no part of an incident, a wave or a digest */

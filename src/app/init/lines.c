@@ -3,6 +3,8 @@
 #include "app/init/files.h"
 #include "cli/build_options.h"
 
+#include <assert.h>
+
 #define LINES_MAX 20
 #define REPLACED_MAX 2
 
@@ -21,11 +23,13 @@ struct lines {
 
 /* Copies lines up to the first without a name. */
 static void append(struct lines *lines, const struct line *added) {
-    struct line *end = lines->items;
-    while (end->name != NULL)
-        end++;
-    while (added->name != NULL)
-        *end++ = *added++;
+    size_t count = 0;
+    while (lines->items[count].name != NULL)
+        count++;
+    for (; added->name != NULL; added++) {
+        assert(count + 1 < LINES_MAX);
+        lines->items[count++] = *added;
+    }
 }
 
 static void recommend_server(const struct setup *s, struct lines *ret) {

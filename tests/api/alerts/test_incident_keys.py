@@ -1,4 +1,6 @@
 """A pager in the format json has PagerDuty's life cycle: one key for each problem, and one recovery that resolves it."""
+import hmac
+
 import pytest
 
 from lib.alerting import SMALL_DISK, bodies, receiver
@@ -105,6 +107,32 @@ def test_a_deleted_queue_resolves_the_key_that_it_held_open(new_site):
     recovery, closure = bodies(site.pager)[2:]
     assert closure["summary"] == "mail: this page is closed without a recovery, because the queue was deleted"
     assert closure.keys() == recovery.keys() and site.open_keys() == set()
+
+
+@pytest.mark.parametrize("members", [{}, {"format": "pagerduty", "routing_key": "0" * 32}])
+def test_many_deleted_queues_resolve_all_their_keys(new_site, members):
+    """The alerts of only 32 queues are brought up to date in each pass."""
+    site = new_site(share_incidents=False, **members)
+    names = [f"q{i}" for i in range(100)]
+    fail_in(site, **dict.fromkeys(names, "KeyError"))
+    for name in names:
+        site.client.queue(name).delete(discard=True)
+    site.run(1, 1, 1, 1)
+    ends = [d for d in bodies(site.pager) if d.get("event_action") == "resolve" or d.get("incident", {}).get("resolved")]
+    assert (len(site.pager.received), len(ends)) == (200, 100)
+
+
+def test_a_closure_is_signed_with_the_latest_secret(new_site):
+    site = new_site()
+    for name in "first", "second":
+        site.client.queue(name).put(**NO_DEATHS, alerts=[receiver(site.pager, kind="objective", secret=name)])
+        site.fail(name, "KeyError")
+        site.run(1, MINUTE)
+        site.client.queue(name).delete(discard=True)
+        site.run(1)
+    closure = site.pager.received[3]
+    signature = dict(part.split("=") for part in closure.headers["Nixie-Signature"].split(","))
+    assert signature["v1"] == hmac.new(b"second", signature["t"].encode() + b"." + closure.body, "sha256").hexdigest()
 
 
 def test_a_removed_alert_resolves_its_key(new_site):
