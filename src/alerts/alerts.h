@@ -69,8 +69,6 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now);
 bool alerts_snooze(struct alerts *a, struct span queue, int64_t now, int64_t until);
 int64_t alerts_snoozed_until(const struct alerts *a, struct span queue, int64_t now); /* 0 = not */
 
-/* `status` is 0 without a response. The texts are empty after a success. */
-typedef void alerts_tested(void *ctx, int status, struct span error_class, struct span error);
 /* Sends a test message for alert `index` of a checked JSON array, and calls `done` in a later turn. Returns NULL, or the
  * reason why it cannot. */
 const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,

@@ -69,3 +69,12 @@ void alert_call_describe_failure(const struct webhook_call *call,
     json_free(request);
     json_free(reply);
 }
+
+void alert_call_finish(struct webhook_call *call, alerts_tested *done, void *ctx) {
+    const char *error_class = alert_call_error_class(call);
+    char error[ALERT_ERROR_SIZE] = "";
+    if (error_class[0] != '\0')
+        alert_call_describe_failure(call, error);
+    done(ctx, call->result.status, error_class, error);
+    webhook_call_release(call);
+}

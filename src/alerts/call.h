@@ -1,4 +1,4 @@
-/* The headers and the errors of the HTTP call that delivers an alert. Internal to src/alerts/. Loop thread. */
+/* The headers and the errors of the HTTP call that delivers an alert. Loop thread. */
 #pragma once
 
 #include "model/policy/alert.h"
@@ -19,3 +19,8 @@ const char *alert_call_error_class(const struct webhook_call *call);
 /* The error of a failed or cancelled call, with the receiver's own text. */
 void alert_call_describe_failure(const struct webhook_call *call,
                                  char ret[static ALERT_ERROR_SIZE]);
+
+/* `status` is 0 without a response. The texts are empty after a success, and contain no secret. */
+typedef void alerts_tested(void *ctx, int status, const char *error_class, const char *error);
+/* Ends a call that has no message: passes its result to `done`, and releases it. */
+void alert_call_finish(struct webhook_call *call, alerts_tested *done, void *ctx);

@@ -132,10 +132,7 @@ static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, cons
     member_put_text(&w, "state", span_str(is_recovery ? "healthy" : "failing"));
     alert_put_time(&w, "at", now + delay_ms);
     member_put_text(&w, "summary", buf_span(&summary));
-    json_name(&w, "incident");
-    json_begin(&w, '{');
-    incident_put_key(&w, incident, is_recovery);
-    json_end(&w, '}');
+    incident_put_member(&w, incident, is_recovery);
     json_end(&w, '}');
     const struct alert_route route = {.is_default = true,
                                       .is_test = true,
@@ -153,7 +150,8 @@ static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, cons
 }
 
 /* The call ends before the test's deadline, unless the server stops. */
-static void on_heartbeat(void *ctx, const char *error_class, const char *error) {
+static void on_heartbeat(void *ctx, int status, const char *error_class, const char *error) {
+    (void)status;
     struct delivery_test *t = ctx;
     if (!delivery_test_is_running(t))
         return;

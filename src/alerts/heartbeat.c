@@ -27,7 +27,7 @@ struct heartbeat {
 
 struct heartbeat_call {
     struct webhook_call call; /* first */
-    heartbeat_done *done;
+    alerts_tested *done;
     void *ctx;
 };
 
@@ -52,14 +52,11 @@ void heartbeat_free(struct heartbeat *h) {
 
 static void on_response(struct webhook_call *call) {
     struct heartbeat_call *c = (struct heartbeat_call *)call;
-    char error[ALERT_ERROR_SIZE];
-    alert_call_describe_failure(call, error);
-    c->done(c->ctx, alert_call_error_class(call), error);
-    webhook_call_release(call);
+    alert_call_finish(call, c->done, c->ctx);
     free(c);
 }
 
-bool heartbeat_call(struct heartbeat *h, heartbeat_done *done, void *ctx) {
+bool heartbeat_call(struct heartbeat *h, alerts_tested *done, void *ctx) {
     if (h->target.url[0] == '\0')
         return false;
     struct heartbeat_call *c = mem_alloc(sizeof *c);
@@ -79,7 +76,8 @@ bool heartbeat_call(struct heartbeat *h, heartbeat_done *done, void *ctx) {
     return true;
 }
 
-static void log_result(void *ctx, const char *error_class, const char *error) {
+static void log_result(void *ctx, int status, const char *error_class, const char *error) {
+    (void)status;
     struct heartbeat *h = ctx;
     const bool is_failing = error_class[0] != '\0';
     if (is_failing && !h->is_failing)

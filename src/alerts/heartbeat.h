@@ -2,7 +2,7 @@
  * Internal to src/alerts/. Loop thread. */
 #pragma once
 
-#include "base/bytes.h"
+#include "alerts/call.h"
 
 struct alerts_post;
 struct service;
@@ -18,7 +18,5 @@ void heartbeat_free(struct heartbeat *h);
 
 void heartbeat_turn(struct heartbeat *h, int64_t now);
 
-/* `error_class` is empty after a success. Neither text contains a secret. */
-typedef void heartbeat_done(void *ctx, const char *error_class, const char *error);
 /* Calls the URL at once, and `done` in a later turn. Returns false if there is no URL. */
-bool heartbeat_call(struct heartbeat *h, heartbeat_done *done, void *ctx);
+bool heartbeat_call(struct heartbeat *h, alerts_tested *done, void *ctx);

@@ -19,8 +19,7 @@ struct test {
 
 static void on_test_done(struct webhook_call *call) {
     struct test *t = (struct test *)call;
-    const struct webhook_result *r = &call->result;
-    const bool has_failed = r->is_cancelled || r->error_class[0] != '\0';
+    const bool has_failed = alert_call_error_class(call)[0] != '\0';
     if (!has_failed && t->alert.format == ALERT_PAGERDUTY && !t->event.resolves) {
         webhook_call_release(call);
         t->event.resolves = true;
@@ -28,11 +27,7 @@ static void on_test_done(struct webhook_call *call) {
         assert(is_added); /* the URL is the same */
         return;
     }
-    char error[ALERT_ERROR_SIZE];
-    alert_call_describe_failure(call, error);
-    t->done(t->ctx, r->status, span_str(alert_call_error_class(call)),
-            span_str(has_failed ? error : ""));
-    webhook_call_release(call);
+    alert_call_finish(call, t->done, t->ctx);
     free(t);
 }
 

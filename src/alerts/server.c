@@ -345,10 +345,7 @@ static void write_document(struct server_alerts *s, const struct incident *x,
     member_put_text(&w, "state", span_str(is_recovery ? "healthy" : "failing"));
     alert_put_time(&w, "at", service_now(s->service));
     member_put_text(&w, "summary", buf_span(&text));
-    json_name(&w, "incident");
-    json_begin(&w, '{');
-    incident_put_key(&w, x->id, is_recovery);
-    json_end(&w, '}');
+    incident_put_member(&w, x->id, is_recovery);
     if (!is_recovery) {
         alert_put_time(&w, "since", p->since);
         member_put_text(&w, "code", span_str(p->code));

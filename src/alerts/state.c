@@ -51,6 +51,13 @@ void incident_put_key(struct json_writer *w, uint64_t id, bool is_resolved) {
     json_put_bool(w, is_resolved);
 }
 
+void incident_put_member(struct json_writer *w, uint64_t id, bool is_resolved) {
+    json_name(w, "incident");
+    json_begin(w, '{');
+    incident_put_key(w, id, is_resolved);
+    json_end(w, '}');
+}
+
 struct incident incident_read_common(const struct json *object) {
     return (struct incident){.id = alert_id_get(object, "id"),
                              .receiver = alert_id_get(object, "receiver"),

@@ -91,6 +91,8 @@ struct incident_key incident_key_of(uint64_t id);
 uint64_t incident_key_parse(struct span text); /* 0 if it is no key */
 /* Writes the members `key` and `resolved` of a document's object `incident`. */
 void incident_put_key(struct json_writer *w, uint64_t id, bool is_resolved);
+/* Writes the member `incident` with only those. */
+void incident_put_member(struct json_writer *w, uint64_t id, bool is_resolved);
 
 /* The id of an incident or a receiver as a JSON member of 16 hexadecimal digits. A missing one reads as 0. */
 void alert_id_put(struct json_writer *w, const char *name, uint64_t id);

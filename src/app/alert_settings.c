@@ -65,10 +65,8 @@ const struct setting alert_rows[] = {
 };
 
 bool alert_heartbeat_check(const char *text, struct trouble *t) {
-    char url[ALERT_URL_MAX + 1];
-    const bool fits = snprintf(url, sizeof url, "%s", text) <= ALERT_URL_MAX;
-    return (fits && alert_url_is_valid(span_str(url)) &&
-            url_origin_parse(url, &(struct url_origin){0})) ||
+    return (strlen(text) <= ALERT_URL_MAX && alert_url_is_valid(span_str(text)) &&
+            url_origin_parse(text, &(struct url_origin){0})) ||
            trouble_say(
                t,
                "must be a URL of at most %d ASCII characters; write a value such as https://example.com/ping/XXXX",

@@ -48,7 +48,6 @@ void certificate_names_reloaded(struct certificate_names *n, const struct tls_co
         have_common_name(current, buf_span(&n->former))) {
         buf_release(&n->former);
     } else if (n->former.n == 0) {
-        buf_release(&n->former);
         buf_init(&n->former, SIZE_MAX);
         buf_add_span(&n->former, buf_span(&replaced));
     }

@@ -24,14 +24,16 @@ struct endpoint_history endpoint_history_read(const struct queue_view *q) {
 
 void endpoint_history_note_call(struct endpoint_history *h, struct span error_class, int64_t now) {
     h->times.called_at = now;
-    snprintf(h->error_class, sizeof h->error_class, "%.*s", (int)error_class.n,
-             error_class.n > 0 ? (const char *)error_class.p : "");
     if (error_class.n == 0) {
         h->times.succeeded_at = now;
         h->times.failing_since = 0;
-    } else if (h->times.failing_since == 0) {
-        h->times.failing_since = now;
+        h->error_class[0] = '\0';
+        return;
     }
+    snprintf(h->error_class, sizeof h->error_class, "%.*s", (int)error_class.n,
+             (const char *)error_class.p);
+    if (h->times.failing_since == 0)
+        h->times.failing_since = now;
 }
 
 void endpoint_history_limit(struct endpoint_history *h, int64_t now) {

@@ -60,7 +60,7 @@ static void on_closed(struct later *l) {
     ((struct pending_test *)l)->connection = NULL;
 }
 
-static void on_tested(void *ctx, int status, struct span error_class, struct span error) {
+static void on_tested(void *ctx, int status, const char *error_class, const char *error) {
     struct pending_test *t = ctx;
     if (t->connection != NULL) {
         struct reply reply;
@@ -68,10 +68,10 @@ static void on_tested(void *ctx, int status, struct span error_class, struct spa
         reply_init(&reply, &t->api->later_body);
         json_writer_init(&w, reply.body);
         json_begin(&w, '{');
-        view_flag(&w, "succeeded", error_class.n == 0);
+        view_flag(&w, "succeeded", error_class[0] == '\0');
         view_number_or_null(&w, "status", (uint64_t)status);
-        view_text_or_null(&w, "error_class", error_class);
-        view_text_or_null(&w, "error", error);
+        view_text_or_null(&w, "error_class", span_str(error_class));
+        view_text_or_null(&w, "error", span_str(error));
         json_end(&w, '}');
         connection_set_later(t->connection, NULL);
         call_answer(t->connection, &reply);

@@ -33,11 +33,14 @@ struct census {
     size_t failing;
 };
 
+static bool was_dormant(const struct endpoint_times *t) {
+    return t->failing_since - t->succeeded_at > DORMANT_MS;
+}
+
 /* While the problem is open, a new failure counts at once, or it would end the problem like a success. */
 static bool has_lasted(const struct census *c, const struct endpoint_times *t) {
-    const bool was_dormant = t->failing_since - t->succeeded_at > DORMANT_MS;
     return c->is_open ||
-           c->at - t->failing_since >= (was_dormant ? DORMANT_FAILING_MS : FAILING_MS);
+           c->at - t->failing_since >= (was_dormant(t) ? DORMANT_FAILING_MS : FAILING_MS);
 }
 
 static void count_endpoint(void *ctx, struct span queue, const struct endpoint_history *h) {
@@ -52,7 +55,7 @@ static void count_endpoint(void *ctx, struct span queue, const struct endpoint_h
     } else if (has_lasted(c, t)) {
         e.is_failing = true;
         e.at = t->failing_since;
-    } else if (t->failing_since - t->succeeded_at <= DORMANT_MS) {
+    } else if (!was_dormant(t)) {
         e.at = TIME_NEVER;
     } else {
         return;
