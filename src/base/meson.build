@@ -30,6 +30,7 @@ core_sources += files(
   'log_line.c',
   'log_output.c',
   'logging.c',
+  'monotonic_cond.c',
   'notify.c',
   'percent.c',
   'redact.c',

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "base/monotonic_cond.h"
 #include "base/redact.h"
 #include "base/secrets.h"
 #include "credentials/ambient.h"
@@ -96,14 +97,6 @@ static int64_t next_backoff(int64_t backoff_ms) {
     return MIN(MAX(2 * backoff_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
 }
 
-static void wait_for_change(struct credential_provider *p, int64_t wait_ms) {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    const int64_t ns = t.tv_nsec + wait_ms * 1000000;
-    t = (struct timespec){.tv_sec = t.tv_sec + ns / 1000000000, .tv_nsec = ns % 1000000000};
-    pthread_cond_timedwait(&p->changed, &p->mutex, &t);
-}
-
 /* The lifetime counts from the start of the attempt, so that a slow reply cannot extend it. */
 static void record_success(struct credential_provider *p, const struct credential_fetch *f,
                            int64_t started_at) {
@@ -184,7 +177,7 @@ static void *thread_main(void *provider) {
     while (!atomic_load(&p->is_stopping) && p->attempt_at != TIME_NEVER) {
         const int64_t wait_ms = p->attempt_at - clock_awake_ms();
         if (wait_ms > 0) {
-            wait_for_change(p, MIN(wait_ms, SLEEP_MAX_MS));
+            monotonic_cond_wait(&p->changed, &p->mutex, MIN(wait_ms, SLEEP_MAX_MS));
             continue;
         }
         pthread_mutex_unlock(&p->mutex);
@@ -236,11 +229,7 @@ struct credential_provider *credential_provider_new(const struct credential_meth
     atomic_init(&p->references, 1);
     pthread_mutex_init(&p->mutex, NULL);
     pthread_mutex_init(&p->listeners_mutex, NULL);
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&p->changed, &attributes);
-    pthread_condattr_destroy(&attributes);
+    monotonic_cond_init(&p->changed);
     return p;
 }
 
@@ -332,7 +321,7 @@ bool credential_get(struct credential_provider *p, const char *url, const atomic
     bool should_wait = lock_and_prepare(p);
     const uint64_t renewals = p->state.renewals, failures = p->state.failures;
     while (should_wait && p->is_running && !atomic_load(stopping)) {
-        wait_for_change(p, STOP_CHECK_MS);
+        monotonic_cond_wait(&p->changed, &p->mutex, STOP_CHECK_MS);
         const bool is_renewed = p->state.renewals > renewals;
         /* Another caller may have dropped the result for a changed secret. */
         should_wait = p->state.failures == failures && !(is_renewed && p->current.generation > 0);

@@ -1,6 +1,7 @@
 #include "log/log_thread.h"
 
 #include "base/mem.h"
+#include "base/monotonic_cond.h"
 #include "log/known_end.h"
 
 #include <assert.h>
@@ -111,11 +112,7 @@ struct log_thread *log_thread_new(struct log *log, void (*wake)(void *ctx), void
     t->wake = wake;
     t->wake_ctx = ctx;
     pthread_mutex_init(&t->mutex, NULL);
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&t->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    monotonic_cond_init(&t->changed);
     int e = pthread_create(&t->thread, NULL, run, t);
     assert(e == 0);
     return t;
