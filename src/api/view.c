@@ -170,9 +170,9 @@ static void put_payload_gone(struct json_writer *w) {
 }
 
 static void put_lease(struct json_writer *w, const struct message_view *m) {
-    char text[48];
+    char text[RECEIPT_BYTES_MAX];
     struct buf token = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
-    receipt_write(m->id, m->deliveries, m->generation, &token);
+    receipt_write(m->id, m->deliveries, m->lease_origin, &token);
     view_text(w, "lease", buf_span(&token));
     view_time(w, "lease_expires_at", m->lease_expires_at);
     view_number(w, "attempt", m->deliveries);

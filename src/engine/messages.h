@@ -147,9 +147,10 @@ struct settle {
     enum tried tried;
     enum requeue requeue; /* return, fail: selects the queue's delay for requeued messages */
     uint64_t id;
-    uint32_t lease;      /* deliveries at the claim; 0 = whoever holds it */
-    bool has_token;      /* the client presented a token, which may predate a restore */
-    uint32_t generation; /* named by that token */
+    uint32_t lease; /* deliveries at the claim; 0 = whoever holds it */
+    bool
+        has_token; /* the client presented a token, which may be of another log or predate a restore */
+    struct lease_origin origin; /* named by that token */
     int64_t
         delay_ms; /* fail, requeue: instead of the usual wait; release: until due again; -1 = not given */
     int64_t lease_ms; /* extend: from now; 0 = the queue's */
@@ -174,6 +175,8 @@ struct settle {
  * whole. */
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
                        size_t n, enum err *ret_results) MUST_CHECK;
+/* True for the token of another log, such as another shard's. engine_settle finds it stale. */
+bool engine_is_foreign_lease(const struct engine *e, struct lease_origin origin);
 
 /* -- messages that wait (cancel.c) ------------------------------------------------------------ */
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/err.h"
+#include "model/lease_origin.h"
 #include "model/metadata/report_keys.h"
 
 struct engine;
@@ -40,7 +41,8 @@ enum err engine_report_error(struct engine *e, int64_t now, const struct error_r
 
 struct delivery_ref {
     uint64_t id;
-    uint32_t lease, generation; /* as in a receipt */
+    uint32_t lease; /* as in a receipt */
+    struct lease_origin origin;
 };
 /* False unless the queue has exactly one message in flight. */
 bool engine_sole_delivery(const struct engine *e, struct span queue, struct delivery_ref *ret);

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "model/excuse.h"
+#include "model/lease_origin.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -202,8 +203,8 @@ struct message_view {
     uint8_t retry_count, max_retries, priority;
     uint32_t deliveries;
     uint32_t tries; /* deliveries that count against the limit, including one in progress */
-    uint32_t delivery_limit;    /* of its queue, on `tries`; 0 = none */
-    uint32_t generation;        /* of the log, for lease tokens (model/log_identity.h) */
+    uint32_t delivery_limit; /* of its queue, on `tries`; 0 = none */
+    struct lease_origin lease_origin;
     uint32_t deliveries_before; /* it was last sent again, or on to this queue */
     int64_t created_at, updated_at;
     int64_t retry_after;  /* 0 = none */

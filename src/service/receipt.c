@@ -5,7 +5,19 @@
 
 #include <string.h>
 
-uint32_t receipt_take_generation(struct span *text, unsigned fields) {
+static uint32_t take_log_tag(struct span *text) {
+    const uint8_t *dot = text->n > 0 ? memchr(text->p, '.', text->n) : NULL;
+    if (dot == NULL)
+        return 0;
+    const size_t at = (size_t)(dot - text->p);
+    uint64_t tag;
+    if (!number_parse(span_of(dot + 1, text->n - at - 1), LOG_TAG_MAX, &tag) || tag == 0)
+        return 0;
+    text->n = at;
+    return (uint32_t)tag;
+}
+
+static uint32_t take_generation(struct span *text, unsigned fields) {
     size_t at = 0;
     while (at < text->n && fields > 0)
         fields -= text->p[at++] == '-';
@@ -17,15 +29,24 @@ uint32_t receipt_take_generation(struct span *text, unsigned fields) {
     return (uint32_t)generation;
 }
 
-void receipt_add_generation(uint32_t generation, struct buf *out) {
-    if (generation == 0)
-        return;
-    buf_add_byte(out, '-');
-    buf_add_u64(out, generation);
+struct lease_origin receipt_take_origin(struct span *text, unsigned fields) {
+    const uint32_t log_tag = take_log_tag(text);
+    return (struct lease_origin){log_tag, take_generation(text, fields)};
 }
 
-uint32_t receipt_read(struct span text, uint64_t id, uint32_t *ret_generation) {
-    uint32_t generation = receipt_take_generation(&text, 2);
+void receipt_add_origin(struct lease_origin origin, struct buf *out) {
+    if (origin.generation != 0) {
+        buf_add_byte(out, '-');
+        buf_add_u64(out, origin.generation);
+    }
+    if (origin.log_tag != 0) {
+        buf_add_byte(out, '.');
+        buf_add_u64(out, origin.log_tag);
+    }
+}
+
+uint32_t receipt_read(struct span text, uint64_t id, struct lease_origin *ret_origin) {
+    const struct lease_origin origin = receipt_take_origin(&text, 2);
     const uint8_t *dash = text.n > 0 ? memchr(text.p, '-', text.n) : NULL;
     if (dash == NULL)
         return RECEIPT_NONE;
@@ -35,12 +56,13 @@ uint32_t receipt_read(struct span text, uint64_t id, uint32_t *ret_generation) {
         return RECEIPT_NONE;
     if (!number_parse(span_of(dash + 1, text.n - n - 1), LIMIT_DELIVERIES, &lease) || lease == 0)
         return RECEIPT_NONE;
-    *ret_generation = generation;
+    *ret_origin = origin;
     return (uint32_t)lease;
 }
 
 bool receipt_read_any(struct span text, uint64_t *ret_id, uint32_t *ret_lease,
-                      uint32_t *ret_generation) {
+                      struct lease_origin *ret_origin) {
+    const uint32_t log_tag = take_log_tag(&text);
     uint64_t fields[5];
     size_t n = 0;
     for (size_t begin = 0, end = 0; end <= text.n && text.n > 0; end++) {
@@ -55,13 +77,13 @@ bool receipt_read_any(struct span text, uint64_t *ret_id, uint32_t *ret_lease,
         return false;
     *ret_id = fields[0];
     *ret_lease = (uint32_t)fields[1];
-    *ret_generation = (uint32_t)generation;
+    *ret_origin = (struct lease_origin){log_tag, (uint32_t)generation};
     return true;
 }
 
-void receipt_write(uint64_t id, uint32_t lease, uint32_t generation, struct buf *out) {
+void receipt_write(uint64_t id, uint32_t lease, struct lease_origin origin, struct buf *out) {
     buf_add_u64(out, id);
     buf_add_byte(out, '-');
     buf_add_u64(out, lease);
-    receipt_add_generation(generation, out);
+    receipt_add_origin(origin, out);
 }

@@ -11,10 +11,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct span text = span_of(data, size);
     struct handle h, any;
-    bool is_receipt = receipt_read_any(text, &any.id, &any.lease, &any.generation);
+    bool is_receipt = receipt_read_any(text, &any.id, &any.lease, &any.origin);
     if (handle_read(text, &h)) {
         assert(is_receipt && any.id == h.id && any.lease == h.lease &&
-               any.generation == h.generation);
+               any.origin.generation == h.origin.generation &&
+               any.origin.log_tag == h.origin.log_tag);
         struct buf again;
         buf_init(&again, SIZE_MAX);
         handle_write(&h, &again);

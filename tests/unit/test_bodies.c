@@ -186,21 +186,44 @@ static void many_settled(void) {
 }
 
 static void receipts(void) {
-    uint32_t generation = 1;
-    CHECK_EQ(receipt_read(span_str("42-3"), 42, &generation), 3);
-    CHECK_EQ(generation, 0);
-    static const char *const wrong[] = {"",      "42",    "42-",    "-3",
-                                        "42-0",  "43-3",  "042-3",  "42-03",
-                                        "42-3 ", " 42-3", "42-3-0", "42-99999999",
-                                        "+42-3", "42-3x", "x",      "18446744073709551658-3"};
+    struct lease_origin origin = {1, 1};
+    CHECK_EQ(receipt_read(span_str("42-3"), 42, &origin), 3);
+    CHECK(origin.log_tag == 0 && origin.generation == 0);
+    CHECK_EQ(receipt_read(span_str("42-3-7"), 42, &origin), 3);
+    CHECK(origin.log_tag == 0 && origin.generation == 7);
+    CHECK_EQ(receipt_read(span_str("42-3.7"), 42, &origin), 3);
+    CHECK(origin.log_tag == 7 && origin.generation == 0);
+    static const char *const wrong[] = {"",
+                                        "42",
+                                        "42-",
+                                        "-3",
+                                        "42-0",
+                                        "43-3",
+                                        "042-3",
+                                        "42-03",
+                                        "42-3 ",
+                                        " 42-3",
+                                        "42-3-0",
+                                        "42-99999999",
+                                        "+42-3",
+                                        "42-3x",
+                                        "x",
+                                        "18446744073709551658-3",
+                                        "42-3.",
+                                        "42-3.0",
+                                        "42-3.2097152",
+                                        "42-3.7-7",
+                                        "42-3.7.7",
+                                        "42.7"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
-        CHECK_EQ(receipt_read(span_str(wrong[i]), 42, &generation), RECEIPT_NONE);
+        CHECK_EQ(receipt_read(span_str(wrong[i]), 42, &origin), RECEIPT_NONE);
 
     struct buf token;
-    buf_init(&token, 64);
-    receipt_write(LIMIT_ID, LIMIT_DELIVERIES, UINT32_MAX, &token);
-    CHECK_EQ(receipt_read(buf_span(&token), LIMIT_ID, &generation), LIMIT_DELIVERIES);
-    CHECK_EQ(generation, UINT32_MAX);
+    buf_init(&token, RECEIPT_BYTES_MAX);
+    receipt_write(LIMIT_ID, LIMIT_DELIVERIES, (struct lease_origin){LOG_TAG_MAX, UINT32_MAX},
+                  &token);
+    CHECK_EQ(receipt_read(buf_span(&token), LIMIT_ID, &origin), LIMIT_DELIVERIES);
+    CHECK(origin.log_tag == LOG_TAG_MAX && origin.generation == UINT32_MAX);
     buf_release(&token);
 }
 

@@ -165,7 +165,7 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
     struct span lease = field_string(f, "lease", SIZE_MAX);
     s.has_token = lease.p != NULL;
     if (s.has_token)
-        s.lease = receipt_read(lease, id, &s.generation);
+        s.lease = receipt_read(lease, id, &s.origin);
 
     switch (action) {
     case SETTLE_SUCCEED:

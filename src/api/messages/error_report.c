@@ -46,8 +46,7 @@ static void read_subject(const struct fields *f, struct request_body *b) {
         field_error_add(f->errors, "", "receipt", "not_allowed",
                         "cannot be combined with message_id or traceparent");
     } else if (b->has_receipt) {
-        if (!receipt_read_any(receipt, &b->delivery.id, &b->delivery.lease,
-                              &b->delivery.generation))
+        if (!receipt_read_any(receipt, &b->delivery.id, &b->delivery.lease, &b->delivery.origin))
             field_error_add(f->errors, "", "receipt", "not_allowed",
                             "must be a lease, an x-nixie-lease header or an SQS receipt handle");
     } else if (trace_context_parse(trace, &b->context)) {

@@ -186,14 +186,6 @@ static void requeue_failed(struct engine *e, struct slot *s, int64_t now, struct
     settle_rejection(e, s, now, &item);
 }
 
-/* A restored log repeats delivery numbers. A token of another generation is valid only for the
- * delivery that both generations share. */
-static bool is_from_lost_history(struct engine *e, const struct slot *s,
-                                 const struct settle *item) {
-    return item->has_token && item->generation != e->st.identity.generation &&
-           !delivery_predates_fork(e, s);
-}
-
 /* After a rewind, a late report would skip a message that has to be delivered again. */
 static bool accepts_late(const struct engine *e, const struct queue *q, const struct slot *s,
                          const struct settle *item) {
@@ -206,7 +198,7 @@ static enum err check_message(struct engine *e, const struct queue *q, const str
                               const struct settle *item) {
     if (s->queue != q->place)
         return ERR_NO_MESSAGE;
-    if (is_from_lost_history(e, s, item))
+    if (item->has_token && !lease_origin_fits(e, s, item->origin))
         return ERR_STALE_LEASE;
     if (s->extra && extra_at(&e->st, s->extra)->is_outbound)
         return ERR_WRONG_STATE;

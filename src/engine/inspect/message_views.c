@@ -9,6 +9,7 @@
 #include "engine/store/envelopes.h"
 #include "engine/store/find.h"
 #include "engine/store/letter_source.h"
+#include "engine/store/lineage.h"
 #include "engine/store/read.h"
 #include "engine/store/shared_payloads.h"
 #include "model/metadata/death_attributes.h"
@@ -177,7 +178,7 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
         .tries = tries_of(&e->st, s),
         .delivery_limit = limit < UINT32_MAX ? (uint32_t)limit : 0,
         .is_deferred = x->is_deferred,
-        .generation = (uint32_t)e->st.identity.generation,
+        .lease_origin = current_lease_origin(e),
         .updated_at = (int64_t)s->updated_at,
         .attempt_max_ms = q->effective.attempt_max_ms,
         .source_priority = m.source.queue ? m.source.priority : (uint8_t)s->priority,

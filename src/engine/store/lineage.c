@@ -1,6 +1,7 @@
 #include "engine/store/lineage.h"
 
 #include "engine/lineage.h"
+#include "engine/messages.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/read.h"
@@ -207,11 +208,32 @@ void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t back
     emit_engine_as(e, &r, &identity, entry);
 }
 
-bool delivery_predates_fork(struct engine *e, const struct slot *s) {
+static uint32_t log_tag(const struct engine *e) {
+    const uint64_t log_id = e->st.identity.log_id;
+    return log_id == 0 ? 0 : 1 + (uint32_t)(log_id % LOG_TAG_MAX);
+}
+
+/* A node of an earlier release would refuse a token with a tag after a failover. */
+struct lease_origin current_lease_origin(const struct engine *e) {
+    return (struct lease_origin){.log_tag = log_allows_format(e->log, 11) ? log_tag(e) : 0,
+                                 .generation = (uint32_t)e->st.identity.generation};
+}
+
+bool engine_is_foreign_lease(const struct engine *e, struct lease_origin origin) {
+    return origin.log_tag != 0 && origin.log_tag != log_tag(e);
+}
+
+static bool delivery_predates_fork(struct engine *e, const struct slot *s) {
     if (e->st.identity.generation == 0)
         return false;
     struct record_event claim = read_claim(e, slot_extra(&e->st, s)->history, &e->story);
     return claim.event == EVENT_CLAIMED && claim.at <= e->st.identity.forked_at;
+}
+
+/* A restored log repeats delivery numbers. A token of another generation is valid only for the delivery that both generations share. */
+bool lease_origin_fits(struct engine *e, const struct slot *s, struct lease_origin origin) {
+    return !engine_is_foreign_lease(e, origin) &&
+           (origin.generation == e->st.identity.generation || delivery_predates_fork(e, s));
 }
 
 bool engines_share_queue(const struct engine *a, const struct engine *b) {

@@ -9,5 +9,7 @@ void emit_engine_image(struct engine *e, const struct record_engine *r);
 /* One frame. `entry` may be NULL. */
 void emit_identity(struct engine *e, const struct log_identity *identity,
                    const struct audit_entry *entry);
-/* True when the message's latest delivery was inherited from before the last restore or salvage. */
-bool delivery_predates_fork(struct engine *e, const struct slot *s);
+/* For the token of a new lease. */
+struct lease_origin current_lease_origin(const struct engine *e);
+/* False if a token with this origin cannot name the message's latest delivery. */
+bool lease_origin_fits(struct engine *e, const struct slot *s, struct lease_origin origin);

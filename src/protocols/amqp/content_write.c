@@ -188,9 +188,9 @@ static void add_counts(struct work *w) {
         add_number(w->out, "x-nixie-id", 'l', c->id);
         if (c->publish_id != 0)
             add_number(w->out, "x-nixie-publish-id", 'l', c->publish_id);
-        char text[48];
+        char text[RECEIPT_BYTES_MAX];
         struct buf receipt = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
-        receipt_write(c->id, c->lease, c->generation, &receipt);
+        receipt_write(c->id, c->lease, c->lease_origin, &receipt);
         add_string(w->out, "x-nixie-lease", buf_span(&receipt));
     }
 }

@@ -1,6 +1,7 @@
 /* The header frame of a delivery. Pure; any thread. */
 #pragma once
 
+#include "model/lease_origin.h"
 #include "wire/amqp/content.h"
 
 struct content_out {
@@ -16,7 +17,8 @@ struct content_out {
     bool has_id; /* x-nixie-id, x-nixie-lease */
     uint64_t id;
     uint64_t publish_id; /* x-nixie-publish-id, with has_id; 0 = none */
-    uint32_t lease, generation;
+    uint32_t lease;
+    struct lease_origin lease_origin;
     /* Only for records of a source: */
     struct span key;      /* x-nixie-key; p is NULL if there is none */
     bool is_payload_null; /* x-nixie-payload-null */

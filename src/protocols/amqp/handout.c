@@ -82,7 +82,7 @@ void handout_write(struct buf *out, const struct handout *h) {
         .id = m->id,
         .publish_id = m->publish_id,
         .lease = m->deliveries,
-        .generation = m->generation,
+        .lease_origin = m->lease_origin,
     };
     if (m->provenance.n > 0) {
         uint8_t flags = v != NULL ? v->flags : 0;

@@ -14,7 +14,7 @@
 enum { CHUNK = 250 };
 
 static bool read_id(ProtobufCBinaryData text, struct settle *item) {
-    return receipt_read_any(pb_span(text), &item->id, &item->lease, &item->generation) &&
+    return receipt_read_any(pb_span(text), &item->id, &item->lease, &item->origin) &&
            item->lease > 0;
 }
 

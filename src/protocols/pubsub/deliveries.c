@@ -6,12 +6,10 @@
 
 #include <stdlib.h>
 
-#define ACK_ID_BYTES_MAX 48
-
 struct received {
     Ps__ReceivedMessage wire;
     struct pubsub_message message;
-    uint8_t ack_id[ACK_ID_BYTES_MAX];
+    uint8_t ack_id[RECEIPT_BYTES_MAX];
 };
 
 enum err deliveries_prepare(struct service *service, struct consumer *c,
@@ -44,7 +42,7 @@ static bool received_init(struct received *r, struct service *service,
         return false;
     pubsub_message_init(&r->message, &view, service->pubsub_project);
     buf_clear(scratch);
-    receipt_write(id, view.deliveries, view.generation, scratch);
+    receipt_write(id, view.deliveries, view.lease_origin, scratch);
     ps__received_message__init(&r->wire);
     r->wire.ack_id = pb_bytes(span_of(memcpy(r->ack_id, scratch->p, scratch->n), scratch->n));
     r->wire.message = &r->message.wire;
@@ -60,7 +58,7 @@ void deliveries_init(struct deliveries *d, struct service *service,
     d->items = mem_grow(NULL, count * sizeof *d->items);
     d->messages = mem_grow(NULL, count * sizeof(Ps__ReceivedMessage *));
     struct buf scratch;
-    buf_init(&scratch, ACK_ID_BYTES_MAX);
+    buf_init(&scratch, RECEIPT_BYTES_MAX);
     for (size_t i = 0; i < count; i++) {
         struct received *r = &d->items[d->count];
         if (received_init(r, service, s, ids[i], &scratch))

@@ -10,6 +10,8 @@
 #include "wire/amqp1/native.h"
 #include "wire/amqp1/writer.h"
 
+#include <assert.h>
+
 enum { MESSAGE_ACTIVE, MESSAGE_DEFERRED, MESSAGE_SCHEDULED };
 
 /* -- lock tokens ----------------------------------------------------------------------------- */
@@ -21,21 +23,36 @@ static void reorder(const uint8_t *from, enum sb_token_form form, uint8_t *to) {
         to[i] = from[swapped[i]];
 }
 
+/* The log's tag is split over the bits that the id and the lease leave unused. */
+enum { ID_BITS = 53, LEASE_BITS = 22, TAG_LOW_BITS = 32 - LEASE_BITS };
+static_assert(LIMIT_ID == (UINT64_C(1) << ID_BITS) - 1 &&
+                  LIMIT_DELIVERIES == (1U << LEASE_BITS) - 1 &&
+                  LOG_TAG_BITS == 64 - ID_BITS + TAG_LOW_BITS,
+              "a lock token has room for the log's tag");
+
 void sb_lock_write(const struct sb_lock *lock, enum sb_token_form form,
                    uint8_t ret[static AMQP1_UUID_BYTES]) {
     uint8_t uuid[AMQP1_UUID_BYTES];
-    be_put32(uuid, (uint32_t)(lock->id >> 32));
-    be_put32(uuid + 4, (uint32_t)lock->id);
-    be_put32(uuid + 8, lock->lease);
-    be_put32(uuid + 12, lock->generation);
+    const uint32_t tag = lock->origin.log_tag;
+    const uint64_t id_word = (uint64_t)(tag >> TAG_LOW_BITS) << ID_BITS | lock->id;
+    be_put32(uuid, (uint32_t)(id_word >> 32));
+    be_put32(uuid + 4, (uint32_t)id_word);
+    be_put32(uuid + 8, tag << LEASE_BITS | (lock->lease == RECEIPT_NONE ? 0 : lock->lease));
+    be_put32(uuid + 12, lock->origin.generation);
     reorder(uuid, form, ret);
 }
 
 struct sb_lock sb_lock_read(const uint8_t *token, enum sb_token_form form) {
     uint8_t uuid[AMQP1_UUID_BYTES];
     reorder(token, form, uuid);
-    uint32_t lease = be_get32(uuid + 8); /* 0 would match any holder */
-    return (struct sb_lock){be_get64(uuid), lease != 0 ? lease : RECEIPT_NONE, be_get32(uuid + 12)};
+    const uint64_t id_word = be_get64(uuid);
+    const uint32_t lease_word = be_get32(uuid + 8), lease = lease_word & LIMIT_DELIVERIES;
+    return (struct sb_lock){.id = id_word & LIMIT_ID,
+                            .lease =
+                                lease != 0 ? lease : RECEIPT_NONE, /* 0 would match any holder */
+                            .origin = {.log_tag = (uint32_t)(id_word >> ID_BITS) << TAG_LOW_BITS |
+                                                  lease_word >> LEASE_BITS,
+                                       .generation = be_get32(uuid + 12)}};
 }
 
 /* -- messages -------------------------------------------------------------------------------- */

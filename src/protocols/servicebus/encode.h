@@ -6,7 +6,8 @@
 /* A lock is the engine's lease, so it outlives links, connections and restarts. */
 struct sb_lock {
     uint64_t id;
-    uint32_t lease, generation;
+    uint32_t lease;
+    struct lease_origin origin;
 };
 
 /* A delivery tag is the lock token as a .NET GUID. Everywhere else the token is an AMQP UUID, in which the first

@@ -79,7 +79,7 @@ bool sb_renew_lock(const struct sb_request *r, struct sb_reply *reply) {
                                     .id = lock.id,
                                     .lease = lock.lease,
                                     .has_token = true,
-                                    .generation = lock.generation};
+                                    .origin = lock.origin};
         enum err result = OK;
         enum err e = engine_settle(s->engine, service_now(s), entity->name, &item, 1, &result);
         if (!sb_check(&reply->error, e != OK ? e : result, entity->path))
@@ -143,7 +143,7 @@ static void add_message(struct sb_link *l, uint64_t id, enum listing listing, st
             consumers_withdraw(sb->service->consumers, l->entity.name, id);
         return;
     }
-    const struct sb_lock lock = {id, engine_claim_info(e, id).lease, m.generation};
+    const struct sb_lock lock = {id, engine_claim_info(e, id).lease, m.lease_origin};
     buf_clear(&sb->message);
     sb_message_encode(sb, &m, listing == LIST_LOCKED ? &lock : NULL, false, &sb->message);
     size_t mark = amqp1_begin_map(out);

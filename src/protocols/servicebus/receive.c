@@ -109,7 +109,7 @@ static void send_message(struct sb_link *l, uint64_t id) {
         consumer_withdraw(&l->consumer, id);
         return;
     }
-    lock.generation = m.generation;
+    lock.origin = m.lease_origin;
     uint8_t tag[AMQP1_UUID_BYTES];
     sb_lock_write(&lock, SB_TOKEN_TAG, tag);
     buf_clear(&sb->message);

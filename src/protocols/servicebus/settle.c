@@ -15,7 +15,7 @@ struct settle sb_settle_item(const struct sb_lock *lock) {
                            .id = lock->id,
                            .lease = lock->lease,
                            .has_token = true,
-                           .generation = lock->generation,
+                           .origin = lock->origin,
                            .delay_ms = -1};
 }
 

@@ -13,13 +13,13 @@ void handle_write(const struct handle *h, struct buf *out) {
     buf_add_i64(out, h->received_at);
     buf_add_byte(out, '-');
     buf_add_u64(out, h->queue);
-    receipt_add_generation(h->generation, out);
+    receipt_add_origin(h->origin, out);
 }
 
 bool handle_read(struct span text, struct handle *ret) {
     static const uint64_t most[4] = {LIMIT_ID, LIMIT_DELIVERIES, INT64_MAX, UINT32_MAX};
     uint64_t n[4];
-    uint32_t generation = receipt_take_generation(&text, 4);
+    const struct lease_origin origin = receipt_take_origin(&text, 4);
     for (int i = 0; i < 4; i++) {
         const uint8_t *dash = i < 3 && text.n > 0 ? memchr(text.p, '-', text.n) : NULL;
         if (i < 3 && dash == NULL)
@@ -30,7 +30,7 @@ bool handle_read(struct span text, struct handle *ret) {
         if (i < 3)
             text = span_of(dash + 1, text.n - bytes - 1);
     }
-    *ret = (struct handle){n[0], (uint32_t)n[1], (int64_t)n[2], (uint32_t)n[3], generation};
+    *ret = (struct handle){n[0], (uint32_t)n[1], (int64_t)n[2], (uint32_t)n[3], origin};
     return n[0] > 0 && n[1] > 0;
 }
 

@@ -2,14 +2,15 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "model/lease_origin.h"
 
 /* A handle is Nixie's own receipt with what SQS wants to know of it later: "ID-LEASE-RECEIVED-QUEUE". */
 struct handle {
     uint64_t id;
     uint32_t lease;
     int64_t received_at;
-    uint32_t queue;      /* a hash of its name */
-    uint32_t generation; /* a suffix, as in service/receipt.h */
+    uint32_t queue;             /* a hash of its name */
+    struct lease_origin origin; /* a suffix, as in service/receipt.h */
 };
 void handle_write(const struct handle *h, struct buf *out);
 bool handle_read(struct span text, struct handle *ret);

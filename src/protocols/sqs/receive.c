@@ -148,7 +148,8 @@ static bool answer_message(struct call *c, const struct receive *r, uint64_t id,
     struct message_view m;
     if (engine_message(c->service->engine, c->queue_name, id, &m) != OK)
         return false;
-    struct handle h = {id, m.deliveries, received_at, handle_of_queue(c->queue_name), m.generation};
+    struct handle h = {id, m.deliveries, received_at, handle_of_queue(c->queue_name),
+                       m.lease_origin};
     char text[UUID_TEXT];
     message_id_write(m.created_at, message_first_id(&m), text);
 

@@ -22,7 +22,8 @@ static struct entry prepare(struct call *c, const struct json *in, enum settle_a
     const struct json *receipt = member(in, "ReceiptHandle");
     struct handle h;
     if (!json_is(receipt, JSON_STRING) || !handle_read(json_string(receipt), &h) ||
-        h.queue != handle_of_queue(c->queue_name))
+        h.queue != handle_of_queue(c->queue_name) ||
+        engine_is_foreign_lease(c->service->engine, h.origin))
         return (struct entry){.in = in};
     c->comes_again |= !engine_prefetch_settle(c->service->engine, h.id, action);
     return (struct entry){.in = in, .receipt = json_string(receipt), .handle = h};
@@ -71,7 +72,7 @@ static void delete_one(struct call *c, const struct entry *entry) {
     const struct settle item = {.action = SETTLE_SUCCEED,
                                 .id = h.id,
                                 .has_token = true,
-                                .generation = h.generation,
+                                .origin = h.origin,
                                 .lease = h.lease,
                                 .is_late = !c->is_fifo};
     if (!settle(c, &item, &result) || result == OK)
@@ -122,7 +123,7 @@ static void change_one(struct call *c, const struct entry *entry) {
     const struct settle item = {.action = visibility_s > 0 ? SETTLE_EXTEND : SETTLE_FAIL,
                                 .id = h.id,
                                 .has_token = true,
-                                .generation = h.generation,
+                                .origin = h.origin,
                                 .lease = visibility_s > 0 || c->is_fifo ? h.lease : 0,
                                 .is_late = visibility_s > 0 && !c->is_fifo,
                                 .lease_ms = visibility_s * 1000,

@@ -74,8 +74,7 @@ bool engine_sole_delivery(const struct engine *e, struct span queue, struct deli
     if (i == 0)
         return false;
     const struct slot *s = slot_at(&e->st, i);
-    *ret =
-        (struct delivery_ref){s->id, (uint32_t)s->deliveries, (uint32_t)e->st.identity.generation};
+    *ret = (struct delivery_ref){s->id, (uint32_t)s->deliveries, current_lease_origin(e)};
     return true;
 }
 
@@ -87,7 +86,7 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct delivery_ref 
         return err;
     const struct slot *s = slot_at(&e->st, i);
     if (s->state != STATE_PROCESSING || s->deliveries != delivery.lease ||
-        (delivery.generation != e->st.identity.generation && !delivery_predates_fork(e, s)))
+        !lease_origin_fits(e, s, delivery.origin))
         return ERR_STALE_LEASE;
     if (is_letter_in_flight(e, s))
         return ERR_WRONG_STATE;
