@@ -253,6 +253,17 @@ static enum err write_update(struct call *c, const struct update *u,
     return OK;
 }
 
+static void refuse_order_change(struct call *c) {
+    struct queue_view q;
+    const bool has_discarded =
+        engine_queue_brief(call_engine(c), c->queue, &q) == OK && q.count[STATE_DISCARDED] > 0;
+    reply_problem(&c->reply, 409, "the queue is not empty",
+                  "its order can be changed only while it holds no message%s",
+                  has_discarded ? ", and it keeps cancelled and discarded messages for 24 hours; "
+                                  "to change it sooner, delete the queue and create it again"
+                                : "");
+}
+
 static void apply_update(struct call *c, const struct update *u) {
     const struct span protocols = buf_span(&u->protocols);
     const struct queue_config config = {.policy = &u->policy,
@@ -276,8 +287,7 @@ static void apply_update(struct call *c, const struct update *u) {
     if (e == ERR_UNCACHED)
         c->comes_again = true;
     else if (e == ERR_NOT_EMPTY)
-        reply_problem(&c->reply, 409, "the queue is not empty",
-                      "its order can be changed only while it holds no message");
+        refuse_order_change(c);
     else if (e != OK)
         reply_error(&c->reply, e);
 }

@@ -443,3 +443,13 @@ def test_a_long_random_walk_keeps_every_keys_order(world, order, seed):
             world.restart()
     dead = queue.counts()["dead"]
     assert queue.counts()["parked"] == 0 or (order == "park" and dead > 0)
+
+
+def test_a_refused_change_of_the_order_names_cancelled_messages(world):
+    queue = world.queue()
+    queue.enqueue(uid="a")
+    assert "cancelled" not in queue.put(order="block", expect=409)["detail"]
+    queue.cancel_uid("a")
+    assert "keeps cancelled and discarded messages for 24 hours" in queue.put(order="block", expect=409)["detail"]
+    assert queue.client.call("DELETE", queue.path).status < 300
+    assert queue.put(order="block")["policy"]["order"] == "block"
