@@ -1,9 +1,10 @@
-"""An outbox in PostgreSQL: a backlog beside a bare loop, jobs beside River, the latency of a lone row, and the idle source.
+"""An outbox in PostgreSQL: a backlog beside a bare loop, jobs beside River, the latency of rows and lookups, and the idle source.
 
 The database has its default settings, so it flushes each commit. Every run has a new database. With an old transaction, a snapshot from
 before the run keeps PostgreSQL from removing any row that the run deletes or updates.
 """
 import contextlib
+import functools
 import itertools
 import json
 import pathlib
@@ -12,6 +13,7 @@ import statistics
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -22,6 +24,7 @@ sys.path.append(str(ROOT / "tests"))
 
 ARGUMENTS = json.dumps({"text": "x" * (PAYLOAD_BYTES - len('{"text": ""}'))})
 CONCURRENCY = 1000
+LOOKUPS = 500
 RUN_SECONDS_MAX = 600
 
 
@@ -155,6 +158,22 @@ def lone_row_ms(server: Nixie, connection: Any) -> float:
         return (time.monotonic() - began) * 1000
 
 
+def lookup_ms(server: Nixie, queue: str, connection: Any = None) -> float:
+    """The median of sequential lookups. With a connection to the database, each follows the commit of its own row."""
+    times = []
+    with server.connect() as http:
+        for _ in range(LOOKUPS):
+            uid = uuid.uuid4().hex if connection else "stored"
+            if connection:
+                connection.execute("INSERT INTO nixie_outbox (queue, message) VALUES (%s, %s)", [queue, json.dumps({"payload": "x", "uid": uid})])
+            began = time.perf_counter()
+            reply = json.loads(server.request("GET", f"/queues/{queue}/uids/{uid}", connection=http))
+            times.append((time.perf_counter() - began) * 1000)
+            if "outbox_behind" in reply:
+                raise Trouble("the source was behind")
+    return statistics.median(times)
+
+
 @contextlib.contextmanager
 def started(settings: Any) -> Iterator[Bench]:
     from lib import postgres  # needs pytest, unlike the other points
@@ -177,6 +196,17 @@ def point_outbox_jobs(settings: Any, table: Table) -> None:
 def point_outbox_unvacuumed(settings: Any, table: Table) -> None:
     with started(settings) as bench:
         measure_backlog(bench, table, settings.scaled(300_000), True)
+
+
+def point_outbox_uids(settings: Any, table: Table) -> None:
+    with started(settings) as bench, bench.database() as database, Nixie(settings) as server, database.connect(autocommit=True) as writer:
+        bench.add_source(server, database)
+        for queue in "jobs", "other":
+            server.request("POST", f"/queues/{queue}/messages", {"payload": "x", "uid": "stored"})
+        for condition, connection in ("with an empty table", None), ("directly after its commit", writer):
+            ours, other = pairs(settings, functools.partial(lookup_ms, server, "jobs", connection), lambda: lookup_ms(server, "other"))
+            table.add("outbox", f"a lookup by uid {condition}; peer: a queue without an outbox", f"{statistics.median(ours):.2f} ms",
+                      f"{statistics.median(other):.2f} ms", spread([a / b for a, b in zip(ours, other, strict=True)]))
 
 
 def point_outbox_idle(settings: Any, table: Table) -> None:

@@ -80,6 +80,8 @@ type MessageOutcome struct {
 	ResultOmitted string
 	// These describe the newest failure, also if a later attempt has succeeded. The detail is usually a stack trace.
 	Error, ErrorClass, ErrorDetail string
+	// OutboxBehind means that the server could not read an outbox to its end, so a newer message with the uid may wait there.
+	OutboxBehind bool
 }
 
 type outcomeReply struct {
@@ -92,13 +94,14 @@ type outcomeReply struct {
 	LastError     string `json:"last_error"`
 	ErrorClass    string `json:"error_class"`
 	Detail        string
+	OutboxBehind  bool `json:"outbox_behind"`
 }
 
 func (r *outcomeReply) isFromNixie() bool { return r.UID != "" }
 
 func (r *outcomeReply) outcome() MessageOutcome {
 	outcome := MessageOutcome{ID: r.ID, State: cmp.Or(r.Outcome, "pending"), Done: r.Outcome != "", ResultOmitted: r.ResultOmitted,
-		Error: r.LastError, ErrorClass: r.ErrorClass, ErrorDetail: r.Detail}
+		Error: r.LastError, ErrorClass: r.ErrorClass, ErrorDetail: r.Detail, OutboxBehind: r.OutboxBehind}
 	if !outcome.Done && r.Status == "processing" {
 		outcome.State = r.Status
 	}

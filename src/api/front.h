@@ -24,6 +24,7 @@ struct follower_progress {
 };
 
 struct events;
+struct outbox_wait;
 struct reading;
 struct redrive_check;
 struct work;
@@ -81,6 +82,7 @@ struct call {
     const struct request *request;
     struct principal principal;
     struct redrive_check *redrive_check; /* the connection's */
+    struct outbox_wait *outbox_wait;     /* the connection's */
     struct buf *credentials;             /* the connection's; a user's principal borrows from it */
     struct reading *reading; /* of its body, when that was large (api/reading.h); else NULL */
     struct json *json;       /* a small body, once call_body has parsed it */
@@ -88,6 +90,8 @@ struct call {
     uint64_t id;             /* of the path: a message's or a job's */
     struct span
         key; /* of the path: a uid, a cause group's key, or a topic's, vhost's or policy's name; decoded */
+    struct span
+        lagging_outbox; /* of a uid call: a source that has not caught up, or empty; valid until the next write */
     int64_t now;
     struct reply reply;
     bool is_management; /* api/management/management.h */

@@ -4,6 +4,7 @@
 #include "api/failed.h"
 #include "api/front.h"
 #include "api/management/management.h"
+#include "api/messages/outbox_wait.h"
 #include "api/parts.h"
 #include "api/reading.h"
 #include "api/route.h"
@@ -24,6 +25,7 @@ struct caller {
     bool is_management;         /* of the current call */
     struct buf credentials;
     struct redrive_check redrive_check;
+    struct outbox_wait outbox_wait;
     struct asked asked; /* what is answered later */
 };
 
@@ -38,6 +40,7 @@ static void *opened(void *self, struct connection *k) {
 static void closed(void *user) {
     struct caller *caller = user;
     http_call_release(&caller->http);
+    outbox_wait_release(&caller->outbox_wait);
     buf_release(&caller->credentials);
     free(caller);
 }
@@ -138,6 +141,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     call->connection = caller->http.connection;
     call->now = service_now(api->service);
     call->redrive_check = &caller->redrive_check;
+    call->outbox_wait = &caller->outbox_wait;
     call->credentials = &caller->credentials;
     call_dispatch(call);
     json_free(call->json);
@@ -148,6 +152,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     if (call->comes_again || awaits_memory(caller, call))
         return OUTCOME_AGAIN;
     caller->redrive_check.has_begun = false;
+    outbox_wait_reset(&caller->outbox_wait);
     if (!call->waits && call->reply.status >= 400)
         tell_failed(caller, call->request, &call->reply);
     if (!call->waits && complete(caller, &call->reply, call->is_stateful))

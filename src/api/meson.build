@@ -80,6 +80,7 @@ core_sources += files(
   'messages/servicebus_view.c',
   'messages/story.c',
   'messages/trace_view.c',
+  'messages/outbox_wait.c',
   'messages/uids.c',
   'messages/waiters.c',
   'queues/ambiguous.c',

@@ -12,6 +12,10 @@ struct outbox_limits {
 };
 struct outbox_limits engine_outbox_limits(const struct engine *e);
 
+/* Finds the next outbox source whose `allow` patterns match the queue. *cursor starts at 0. The name is valid until the next write. */
+bool engine_outbox_next_for(const struct engine *e, struct span queue, size_t *cursor,
+                            struct span *ret_name);
+
 /* The stored receipts of a source. The caller frees them. */
 struct outbox_receipts *engine_outbox_receipts(const struct engine *e, struct span name);
 
@@ -19,7 +23,7 @@ enum outbox_outcome {
     OUTBOX_UNDECIDED,
     OUTBOX_ENQUEUED,
     OUTBOX_DEAD_LETTER,
-    OUTBOX_REPEATED,   /* it was stored earlier */
+    OUTBOX_REPEATED,   /* it was stored earlier, or its queue knows its idempotency key */
     OUTBOX_QUEUE_FULL, /* the first row that its queue has refused */
     OUTBOX_BEHIND,     /* a later row for that queue */
 };

@@ -50,7 +50,7 @@ SOMETIMES = {"waiting", "kept_until", "refusal", "deferred", "servicebus", "pubs
              "lease_expires_at", "attempt", "max_attempt_seconds",
              "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
              "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded",
-             "candidate_queues", "uid", "outcome", "result", "result_omitted"}
+             "candidate_queues", "uid", "outcome", "result", "result_omitted", "outbox_behind"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}
@@ -289,7 +289,8 @@ def check_problem(reply):
     """RFC 9457, and for 422 the errors."""
     assert reply.type() == "application/problem+json", (reply.status, reply.headers.items(), reply.body[:300])
     p = reply.json
-    assert {"type", "title", "status", "detail"} <= set(p) <= {"type", "title", "status", "detail", "errors"}, p
+    optional = {"errors", "outbox_behind"} if reply.status == 404 else {"errors"}
+    assert set(p) - optional == {"type", "title", "status", "detail"}, p
     assert p["type"] == "about:blank" and p["status"] == reply.status, p
     assert isinstance(p["title"], str) and p["title"] and isinstance(p["detail"], str) and p["detail"], p
     if reply.status == 422:

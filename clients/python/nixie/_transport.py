@@ -185,10 +185,10 @@ class Transport:
         return self.request("POST", path, body, expect).json
 
     def request(self, method: str, path: str | Callable[[], str], body: bytes | Callable[[], bytes], expect: str | None = None, *,
-                wait_seconds: float = 0) -> Reply:
+                wait_seconds: float = 0, is_final: Callable[[UnavailableError], bool] = lambda _: False) -> Reply:
         """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the path or body of each attempt.
 
-        `wait_seconds` is the time for which the server may hold back its reply.
+        `wait_seconds` is the time for which the server may hold back its reply. An error that `is_final` accepts is not retried.
         """
         backoff = Backoff(self)
         while True:
@@ -197,7 +197,7 @@ class Transport:
                                     self.timeout + wait_seconds, expect)
             except UnavailableError as error:
                 delay = backoff.next_delay(error)
-                if backoff.is_exhausted():
+                if backoff.is_exhausted() or is_final(error):
                     raise
             time.sleep(delay)
 

@@ -3,10 +3,10 @@ import contextlib
 import json
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from ._errors import ApiError, NotFoundError
+from ._errors import ApiError, NotFoundError, UnavailableError
 from ._transport import Transport, uid_path
 
 POLL_SECONDS = 10  # below the timeouts of common proxies
@@ -30,11 +30,22 @@ class Outcome(NamedTuple):
     def done(self) -> bool:
         return self.state not in ("pending", "processing")
 
+    @property
+    def outbox_behind(self) -> bool:
+        """True if the server could not read an outbox to its end, so that a newer message with the uid may wait there."""
+        return isinstance(self, _OutcomeBehindOutbox)
+
     def json(self) -> Any:
         """The result as JSON. Raises a ValueError if it is not, or if there is none."""
         if self.result is None:
             raise ValueError(f"message {self.id} has no result: {self.result_omitted or f'its state is {self.state}'}")
         return json.loads(self.result)
+
+
+class _OutcomeBehindOutbox(Outcome):
+    """A further field would break programs that unpack an outcome."""
+
+    __slots__ = ()
 
 
 def state_of(document: dict[str, Any]) -> str:
@@ -48,8 +59,9 @@ def state_of(document: dict[str, Any]) -> str:
 
 
 def outcome_of(document: dict[str, Any]) -> Outcome:
-    return Outcome(document["id"], state_of(document), document.get("result"), document.get("result_omitted"), document["last_error"],
-                   document.get("error_class"))
+    kind = _OutcomeBehindOutbox if document.get("outbox_behind") else Outcome
+    return kind(document["id"], state_of(document), document.get("result"), document.get("result_omitted"), document["last_error"],
+                document.get("error_class"))
 
 
 def lacks_index(error: ApiError) -> bool:
@@ -79,10 +91,25 @@ def cancel(transport: Transport, queue: str, uid: str) -> bool:
         return cancel_at(transport, uid_path(queue, uid))
 
 
-def cancel_at(transport: Transport, path: str) -> bool:
+def cancel_unique(transport: Transport, queue: str, uid: str) -> bool:
+    """For a stored message whose uid no other has. Unread rows of an outbox then do not matter."""
+    try:
+        with _raising_not_found():
+            return cancel_at(transport, uid_path(queue, uid), _is_outbox_behind)
+    except UnavailableError as error:
+        if not _is_outbox_behind(error):
+            raise
+    return state_of(read(transport, queue, uid)) == "discarded"
+
+
+def _is_outbox_behind(error: UnavailableError) -> bool:
+    return isinstance(error.__cause__, ApiError) and error.__cause__.title == "outbox behind"
+
+
+def cancel_at(transport: Transport, path: str, is_final: Callable[[UnavailableError], bool] = lambda _: False) -> bool:
     """Returns whether the message at the path of a uid or an ID is now discarded."""
     try:
-        transport.request("DELETE", path, b"", expect="id")
+        transport.request("DELETE", path, b"", expect="id", is_final=is_final)
     except ApiError as error:
         if error.status != 409 or not error._is_from_nixie or lacks_index(error):
             raise

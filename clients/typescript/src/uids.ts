@@ -21,6 +21,8 @@ export interface MessageOutcome {
   errorClass: string | undefined;
   /** Usually the stack trace. */
   errorDetail: string | undefined;
+  /** Present if the server could not read an outbox to its end, so that a newer message with the uid may wait there. */
+  outboxBehind?: true;
 }
 
 export interface RawOutcome {
@@ -32,6 +34,7 @@ export interface RawOutcome {
   last_error: string | null;
   error_class?: string;
   detail?: string;
+  outbox_behind?: true;
 }
 
 export function outcomeOf(raw: RawOutcome): MessageOutcome {
@@ -44,6 +47,7 @@ export function outcomeOf(raw: RawOutcome): MessageOutcome {
     error: raw.last_error ?? undefined,
     errorClass: raw.error_class,
     errorDetail: raw.detail,
+    ...(raw.outbox_behind && { outboxBehind: true }),
   };
 }
 

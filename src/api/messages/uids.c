@@ -4,6 +4,7 @@
 #include "api/access.h"
 #include "api/dead_letters/letter.h"
 #include "api/front.h"
+#include "api/messages/outbox_wait.h"
 #include "api/messages/story.h"
 #include "api/parameters.h"
 #include "api/parts.h"
@@ -14,6 +15,7 @@
 #include "net/reply_budget.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,12 +44,30 @@ static bool check_access(struct call *c, enum action action, const struct uid_ma
     return false;
 }
 
+static void put_outbox_behind(const struct call *c, struct json_writer *w) {
+    if (c->lagging_outbox.n > 0)
+        view_flag(w, "outbox_behind", true);
+}
+
+static void reply_not_found(struct call *c, enum err e, const char *reason) {
+    char detail[2 * LIMIT_QUEUE_NAME];
+    if (c->lagging_outbox.n > 0)
+        snprintf(detail, sizeof detail, "%s, but the source %.*s has not caught up with its outbox",
+                 reason, (int)c->lagging_outbox.n, (const char *)c->lagging_outbox.p);
+    struct json_writer w;
+    reply_begin_problem(&c->reply, &w, 404, problem_of(e).title,
+                        c->lagging_outbox.n > 0 ? detail : reason);
+    put_outbox_behind(c, &w);
+    json_end(&w, '}');
+}
+
 /* False when the reply is set. */
 static bool find(struct call *c, struct uid_match *ret) {
     const enum err e = engine_uid_find(call_engine(c), c->queue, c->key, ret);
     if (e == ERR_NO_MESSAGE)
-        reply_problem(&c->reply, 404, problem_of(e).title,
-                      "the queue stores no message with that uid");
+        reply_not_found(c, e, "the queue stores no message with that uid");
+    else if (e == ERR_NO_QUEUE)
+        reply_not_found(c, e, problem_of(e).detail);
     else if (e != OK)
         reply_error(&c->reply, e);
     return e == OK;
@@ -58,16 +78,19 @@ static bool read_match(struct call *c, const struct uid_match *match, struct mes
     /* The result of a dead-letter queue's consumer is not the job's. */
     const unsigned flags = match->outcome == STATE_SUCCEEDED ? VIEW_RESULT : 0;
     const enum err e = call_message(c, (struct span){0}, match->id, flags, ret);
-    if (e != OK)
+    if (e != OK) {
         reply_error(&c->reply, e);
-    else if (ret->result.kind == RESULT_SUPERSEDED)
-        reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,
-                      "message %" PRIu64
-                      " was forwarded or replaced, and the queue does not know its outcome; "
-                      "if it went to a topic, ask the queue of each subscription",
-                      match->id);
-    else
+        return false;
+    }
+    if (ret->result.kind != RESULT_SUPERSEDED)
         return true;
+    char reason[192];
+    snprintf(reason, sizeof reason,
+             "message %" PRIu64
+             " was forwarded or replaced, and the queue does not know its outcome; "
+             "if it went to a topic, ask the queue of each subscription",
+             match->id);
+    reply_not_found(c, ERR_NO_MESSAGE, reason);
     return false;
 }
 
@@ -84,6 +107,7 @@ static bool show(struct call *c, const struct uid_match *match) {
     view_text(&w, "uid", c->key);
     view_text_or_null(&w, "outcome",
                       span_str(match->outcome != STATE_PENDING ? state_name(match->outcome) : ""));
+    put_outbox_behind(c, &w);
     view_message_members(&m, VIEW_DETAIL, c->now, &w);
     story_write_refusal(call_engine(c), &m, &w);
     json_end(&w, '}');
@@ -98,6 +122,8 @@ struct outcome_waiter {
     struct loop_timer check, deadline;
     struct reply_waiter memory;
     bool is_due; /* it replies without an outcome too */
+    uint64_t
+        outbox_ticket; /* of the call, if an outbox was behind when the wait began; otherwise 0 */
     struct api *api;
     struct connection *connection;
     struct principal principal;
@@ -144,6 +170,10 @@ static void on_check(struct loop_timer *t) {
                      .queue = w->queue,
                      .key = w->uid,
                      .now = service_now(w->api->service)};
+    if (w->outbox_ticket != 0) {
+        const struct catch_up_request request = {.queue = w->queue, .ticket = w->outbox_ticket};
+        c.lagging_outbox = catch_up_poll(c.service->sources, &request).source;
+    }
     reply_init(&c.reply, &w->api->later_body);
     if (!build_reply(w, &c))
         return;
@@ -184,6 +214,7 @@ static void wait_for_outcome(struct call *c, int64_t wait_ms) {
         .watch.changed = on_changed,
         .later = {.closed = on_closed, .drain = on_drain, .ends_with_peer = true},
         .memory.wake = on_memory,
+        .outbox_ticket = c->lagging_outbox.n > 0 ? c->outbox_wait->waiter.request.ticket : 0,
         .api = c->api,
         .connection = c->connection,
         .principal = c->principal,
@@ -245,26 +276,9 @@ static void cancel_all(struct call *c, const struct uid_matches *unfinished) {
     call_show(c, c->id);
 }
 
-/* -- the handlers ---------------------------------------------------------------------------- */
-
-void handle_uid(struct call *c) {
-    static const char *const names[] = {"wait", NULL};
-    struct span wait;
-    query_read(c->request->query, names, &wait, &c->api->scratch, &c->api->errors);
-    const uint64_t wait_seconds =
-        parameter_number(wait, "wait", 0, LIMIT_OUTCOME_WAIT_SECONDS, 0, &c->api->errors);
-    struct uid_match match;
-    if (!check_uid(c) || !find(c, &match) || !check_access(c, ACTION_TRACK, &match))
-        return;
-    if (match.outcome == STATE_PENDING && wait_seconds > 0)
-        wait_for_outcome(c, (int64_t)wait_seconds * 1000);
-    else
-        c->comes_again = !show(c, &match);
-}
-
-void handle_uid_cancel(struct call *c) {
+static void cancel_known(struct call *c) {
     struct uid_match newest;
-    if (!check_uid(c) || !find(c, &newest))
+    if (!find(c, &newest))
         return;
     struct uid_matches unfinished;
     if (!engine_uid_find_unfinished(call_engine(c), c->queue, c->key, &unfinished)) {
@@ -276,4 +290,46 @@ void handle_uid_cancel(struct call *c) {
     } else {
         cancel_all(c, &unfinished);
     }
+}
+
+/* The replies that say whether a job with the uid can still run. */
+static bool is_verdict(const struct reply *r) {
+    return r->status == 200 || r->status == 404 || r->status == 409;
+}
+
+/* -- the handlers ---------------------------------------------------------------------------- */
+
+void handle_uid(struct call *c) {
+    static const char *const names[] = {"wait", NULL};
+    struct span wait;
+    query_read(c->request->query, names, &wait, &c->api->scratch, &c->api->errors);
+    const uint64_t wait_seconds =
+        parameter_number(wait, "wait", 0, LIMIT_OUTCOME_WAIT_SECONDS, 0, &c->api->errors);
+    struct uid_match match;
+    if (!check_uid(c) || !call_await_outboxes(c) || !find(c, &match) ||
+        !check_access(c, ACTION_TRACK, &match))
+        return;
+    const int64_t wait_ms = (int64_t)wait_seconds * 1000 - call_outbox_wait_ms(c);
+    if (match.outcome == STATE_PENDING && wait_ms > 0)
+        wait_for_outcome(c, wait_ms);
+    else
+        c->comes_again = !show(c, &match);
+}
+
+void handle_uid_cancel(struct call *c) {
+    if (!check_uid(c) || !call_await_outboxes(c))
+        return;
+    char source[LIMIT_QUEUE_NAME + 1] = "";
+    if (c->lagging_outbox.n > 0)
+        memcpy(source, c->lagging_outbox.p, c->lagging_outbox.n);
+    cancel_known(c);
+    if (source[0] == '\0' || c->comes_again || !is_verdict(&c->reply))
+        return;
+    reply_problem(
+        &c->reply, 503, "outbox behind",
+        "%s, but the source %s has not caught up with its outbox, which may hold a job with that uid; "
+        "repeat the cancellation",
+        c->reply.status == 200 ? "the waiting messages were cancelled" : "no message was cancelled",
+        source);
+    c->reply.retry_after_s = 1;
 }

@@ -85,6 +85,11 @@ static int run_outcome(struct cli *cli, char **args) {
         code = fetch(r, queue, uid);
     if (code >= 0)
         return code;
+    if (json_get(r->reply, "outbox_behind") != NULL)
+        cli_error(
+            cli,
+            "%s: an outbox has not been read to its end, and may hold a newer message with that uid",
+            queue);
     if (prints_result) {
         code = check_outcome(cli, queue, r->reply);
         return code == CLI_DONE ? print_result(cli, queue, r->reply) : code;

@@ -10,7 +10,8 @@
  *    that have a receipt are deleted first.
  * O3 Every read begins at the lowest id, because a transaction can commit a low id at any time.
  * O4 Once a queue has refused a row, none of its later rows is stored before that one.
- * O5 Only one source of this server reads a table. Each connection begins with a measurement, which also identifies the table. */
+ * O5 Only one source of this server reads a table. Each connection begins with a measurement, which also identifies the table.
+ * O6 A call's ticket is served only by a read that began after the call, reached the end of the table, and was stored. */
 #include "sources/runner/runner.h"
 
 #include "base/clock.h"
@@ -21,7 +22,9 @@
 #include "engine/sources.h"
 #include "net/loop.h"
 #include "sources/postgres/table.h"
+#include "sources/runner/outbox_catch_up.h"
 #include "sources/runner/outbox_contention.h"
+#include "sources/runner/outbox_tickets.h"
 #include "sources/runner/outbox_waits.h"
 
 #include <inttypes.h>
@@ -48,6 +51,7 @@ struct source_outbox {
         is_deleting; /* rows that this connection has read are stored, and still in the table */
     bool may_read, has_more, has_read_failed, should_reconnect;
     struct buf full_queues; /* struct full_queue */
+    struct outbox_tickets tickets;
 
     size_t deleting_count; /* the rows of the deletion in progress, unless it is a cleanup */
     struct outbox_contention contention;
@@ -115,7 +119,9 @@ static bool read_batch(struct source_outbox *o, size_t undeleted_count) {
                                                .row_count = undeleted_count};
     if (o->has_read_failed) /* the rows may be so large that it timed out */
         outbox_table_begin_with_one_row(o->session.handle);
+    tickets_begin_read(&o->tickets);
     o->has_read_failed = !outbox_table_read(o->session.handle, &excluded, &o->batch, &o->has_more);
+    tickets_end_read(&o->tickets, !o->has_read_failed && !o->has_more);
     return !o->has_read_failed;
 }
 
@@ -128,13 +134,15 @@ static void parse_batch(struct source_outbox *o) {
 static bool poll_table(struct source_outbox *o) {
     outbox_table_announce(o->session.handle, o->may_read);
     do {
-        if (!o->has_more)
+        if (!o->may_read)
             (void)poll(NULL, 0, POLL_MS);
+        else if (!o->has_more)
+            tickets_sleep(&o->tickets, POLL_MS);
         o->has_more = false;
         if (o->may_read && !read_batch(o, 0))
             return false;
-    } while (o->batch.count + full_count(o) == 0 && clock_awake_ms() < o->measure_at &&
-             !source_is_stopping(&o->session.context));
+    } while (o->batch.count + full_count(o) == 0 && !tickets_have_progress(&o->tickets) &&
+             clock_awake_ms() < o->measure_at && !source_is_stopping(&o->session.context));
     parse_batch(o);
     return true;
 }
@@ -231,6 +239,12 @@ static void release_batch(struct source_outbox *o) {
     o->batch.count = o->batch.done = 0;
 }
 
+/* O6. Call it before full queues are readmitted. */
+static void end_read(struct source_outbox *o, bool is_stored) {
+    tickets_settle(&o->tickets, is_stored, buf_span(&o->full_queues));
+    catch_up_notify(o->runner->service->sources);
+}
+
 /* Rows without an outcome stay in the table. */
 static void end_batch(struct source_outbox *o) {
     struct source_totals *totals = &o->runner->totals;
@@ -246,6 +260,7 @@ static void end_batch(struct source_outbox *o) {
         else if (outcome != OUTBOX_BEHIND)
             buf_add(&o->stored, &row->key, sizeof row->key);
     }
+    end_read(o, o->batch.done == o->batch.count);
     /* Otherwise queues that take a few rows at a time would fill every batch, and the others would never get a turn. */
     if (full_count(o) == were_full)
         readmit_queues(o);
@@ -394,6 +409,7 @@ static void end_run(struct source_outbox *o) {
         r->progress.lag = -1;
         r->oldest_row_at = 0;
         o->was_overdue = false;
+        end_read(o, false);
     } else if (o->has_measured) {
         if (claim_table(o))
             report_backlog(o);
@@ -403,8 +419,10 @@ static void end_run(struct source_outbox *o) {
             if (o->batch.rows[i].created_at < 0)
                 o->batch.rows[i].created_at = service_now(r->service);
         o->lacks_room &= o->batch.count > 0;
-        if (o->batch.count == 0)
+        if (o->batch.count == 0) {
+            end_read(o, true);
             readmit_queues(o);
+        }
     }
     o->has_measured = false;
 }
@@ -446,6 +464,10 @@ static bool outbox_is_settling(void *reader) {
     return atomic_load(&o->is_deleting) || (!o->session.is_busy && o->batch.count > 0);
 }
 
+bool outbox_request_read(void *reader, struct span queue, uint64_t ticket) {
+    return tickets_request(&((struct source_outbox *)reader)->tickets, queue, ticket);
+}
+
 static void *outbox_new(struct runner *runner) {
     struct source_outbox *o = mem_alloc(sizeof *o);
     struct service *service = runner->service;
@@ -455,6 +477,7 @@ static void *outbox_new(struct runner *runner) {
     o->payload_bytes_max = service->limits.payload_bytes_most;
     o->receipts = engine_outbox_receipts(service->engine, runner->name);
     o->stored = o->full_queues = (struct buf){.max = SIZE_MAX};
+    tickets_init(&o->tickets);
     o->needs_cleanup = o->has_more = true;
     runner->sessions[PART_READER] = &o->session;
     return o;
@@ -466,6 +489,7 @@ static void outbox_free(void *reader) {
     release_batch(o);
     source_session_disconnect(&o->session, close_table);
     receipts_free(o->receipts);
+    tickets_release(&o->tickets);
     buf_release(&o->stored);
     buf_release(&o->full_queues);
     free(o);

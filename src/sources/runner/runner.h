@@ -70,6 +70,12 @@ struct runner {
     uint64_t stored_end; /* the log position after the last batch */
 };
 
+struct service *sources_service(const struct sources *all);
+/* NULL if the source does not exist, or cannot run on this server. */
+const struct runner *sources_find_runner(const struct sources *all, struct span name);
+/* As tickets_request, for the `reader` of an outbox. */
+bool outbox_request_read(void *reader, struct span queue, uint64_t ticket);
+
 /* The runner that has this table_id, or NULL. */
 const struct runner *sources_find_reader(const struct sources *all, const char *table_id);
 

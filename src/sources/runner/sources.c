@@ -13,6 +13,7 @@
 #include "service/front.h"
 #include "sources/auth.h"
 #include "sources/runner/budget.h"
+#include "sources/runner/outbox_catch_up.h"
 #include "sources/runner/request.h"
 
 #include <stdlib.h>
@@ -34,6 +35,7 @@ struct sources {
     struct service *service;
     struct source *first;
     struct source_requests requests;
+    struct catch_ups catch_ups;
     struct loop_timer tick;
     int64_t tick_at, admit_at;
     struct barrier_waiter commit;
@@ -48,6 +50,11 @@ static struct source *find(const struct sources *all, struct span name) {
     while (s != NULL && !span_equal(s->runner.name, name))
         s = s->next;
     return s;
+}
+
+const struct runner *sources_find_runner(const struct sources *all, struct span name) {
+    const struct source *s = find(all, name);
+    return s ? &s->runner : NULL;
 }
 
 const struct runner *sources_find_reader(const struct sources *all, const char *table_id) {
@@ -160,6 +167,7 @@ void sources_refresh(struct sources *all) {
         if (find(all, v.name) == NULL)
             source_start(all, &v);
     share_memory(all);
+    catch_up_notify(all);
     loop_again(service->loop);
 }
 
@@ -290,6 +298,14 @@ void sources_share_credentials(const struct sources *all, struct source_definiti
 
 struct source_requests *sources_requests(struct sources *all) {
     return &all->requests;
+}
+
+struct catch_ups *sources_catch_ups(struct sources *all) {
+    return &all->catch_ups;
+}
+
+struct service *sources_service(const struct sources *all) {
+    return all->service;
 }
 
 /* -- settings -------------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ const char *source_state_name(enum source_state state);
 /* Since this server began to lead. */
 struct source_totals {
     uint64_t collected, consumed; /* dead letters; live records */
-    uint64_t repeated; /* outbox rows that were deleted because they had been stored before */
+    uint64_t repeated; /* outbox rows that had been stored before, or had a known idempotency key */
     uint64_t sent, lost, errors;
     int64_t lost_at; /* when `lost` last grew */
 };

@@ -285,6 +285,27 @@ def test_other_refusals_say_nothing_about_the_message(connect, faulty, status, b
         assert (error["kind"], error["status"]) == ("refused", status)
 
 
+def test_a_lagging_outbox_is_shown_and_a_cancellation_is_repeated(connect, faulty, queue, language):
+    producer, call = connect(faulty.address), "look_up" if language == "java" else "outcome"
+    enqueue(producer, queue, "a")
+    assert not producer.call(call, queue=queue.name, uid="a").get("outbox_behind")
+    refusals = [{"type": "about:blank", "title": "outbox behind", "status": 503, "detail": ""}]
+
+    def lag(exchange):
+        if exchange.command == "GET":
+            exchange.reply(200, json.dumps(queue.by_uid("a") | {"outbox_behind": True}).encode())
+        elif refusals:
+            queue.cancel_uid("a")
+            exchange.reply(503, json.dumps(refusals.pop()).encode())
+        else:
+            exchange.relay()
+
+    faulty.intercept = lag
+    found = producer.call(call, queue=queue.name, uid="a")
+    assert (found["state"], found["outbox_behind"]) == ("pending", True)
+    assert producer.call("cancel_uid", queue=queue.name, uid="a") is True and not refusals
+
+
 AWKWARD = ["a/b", "/", ".", "..", "...", "-", "a/../b", "a b+c", "a/ b+c&wait=1", "?#%&=;*", "%2F", "17", '"\\', "\n", " ", "é😀", "é" * 64]
 
 

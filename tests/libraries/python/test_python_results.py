@@ -8,6 +8,7 @@ import uuid
 import pytest
 from lib import access
 from lib.client import Client
+from lib.faulty_proxy import FaultyProxy
 from lib.observe import eventually
 
 TASK_ID = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
@@ -241,3 +242,19 @@ def test_a_task_with_a_uid_needs_no_search(alone):
     queue.put(mask=["payload"])
     producer.enqueue("orders", {"nixie_task_id": TASK_ID}, uid=TASK_ID, properties={"message_id": TASK_ID})
     assert producer.state(TASK_ID).status == "pending" and producer.cancel("orders", TASK_ID)
+
+
+def test_a_lagging_outbox(nixie, server, queue, producer):
+    queue.enqueue(uid="a")
+    refusal = {"type": "about:blank", "title": "outbox behind", "status": 503, "detail": "the source shop has not caught up"}
+
+    def lag(exchange):
+        status, reply = (200, queue.by_uid("a") | {"outbox_behind": True}) if exchange.command == "GET" else (503, refusal)
+        exchange.reply(status, json.dumps(reply).encode())
+
+    with FaultyProxy(server.port) as proxy, nixie.Client(proxy.address, retry_seconds=0) as client:
+        proxy.intercept = lag
+        flagged, plain = client.outcome(queue.name, "a"), producer.outcome(queue.name, "a")
+        assert (flagged.outbox_behind, plain.outbox_behind) == (True, False) and flagged == plain and len(flagged) == 6
+        with pytest.raises(nixie.UnavailableError, match="has not caught up"):
+            client.cancel(queue.name, uid="a")

@@ -1,9 +1,12 @@
 """A real PostgreSQL server for the tests of outbox sources. Each test has its own database."""
+import contextlib
+
 import pytest
 
 from lib import postgres as postgres_module
 from lib.collector import certificate
 from lib.kafka import free_ports
+from lib.network import Network
 from lib.outbox import Database, Shop, write_secrets
 
 
@@ -21,6 +24,12 @@ def postgres(identity):
 @pytest.fixture
 def database(postgres):
     return Database(postgres)
+
+
+@pytest.fixture
+def network():
+    with contextlib.closing(Network()) as network:
+        yield network
 
 
 @pytest.fixture

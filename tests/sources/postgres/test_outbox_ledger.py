@@ -17,7 +17,6 @@ from lib.false_clock import FalseClock
 from lib.hung_disk import HungDisk
 from lib.kafka import free_ports
 from lib.kafka_client import shared_broker, unique
-from lib.network import Network
 from lib.observe import eventually
 from lib.outbox import Database, Shop, write_secrets
 from lib.server import environment
@@ -33,12 +32,6 @@ def database():
     """On a server of its own, which the test may kill."""
     with postgres_module.running(free_ports(1)[0]) as server:
         yield Database(server)
-
-
-@pytest.fixture
-def network():
-    with contextlib.closing(Network()) as network:
-        yield network
 
 
 class Ledger:

@@ -109,6 +109,7 @@ def test_the_idempotency_key_is_the_users(shop):
         shop.database.insert({"payload": payload, "idempotency_key": key})
     shop.database.wait_until_empty()
     assert shop.payloads() == ["a", "c", "c"]
+    assert (shop.status()["consumed"], shop.status()["repeated"]) == (3, 1)
     assert shop.queue().enqueue("d", idempotency_key="k", expect=200)["payload"] == "a"
 
 

@@ -65,7 +65,7 @@ class Tracker:
         if "uid" not in message:
             return _uids.state_of(message) != "dead" and _lookup.cancel_by_id(self.transport, message["queue"], message["id"])
         try:
-            return _uids.cancel(self.transport, queue, task_id)
+            return _uids.cancel_unique(self.transport, queue, task_id)
         except NotFoundError:  # it has just finished, and was not retained
             return False
 

@@ -38,6 +38,21 @@ struct outbox_limits engine_outbox_limits(const struct engine *e) {
     return (struct outbox_limits){engine_source_limits(e).item_bytes, SOURCE_ORIGIN_TEXT_MAX};
 }
 
+bool engine_outbox_next_for(const struct engine *e, struct span queue, size_t *cursor,
+                            struct span *ret_name) {
+    while (*cursor < e->st.sources.count) {
+        const struct source_entry *source = &e->st.sources.items[(*cursor)++];
+        if (source->image.kind != SOURCE_ENTRY_DEFINITION) /* the definitions come first */
+            break;
+        if (json_is(json_get(source->definition, "outbox"), JSON_STRING) &&
+            source_allows(source, queue)) {
+            *ret_name = source->image.source;
+            return true;
+        }
+    }
+    return false;
+}
+
 struct outbox_receipts *engine_outbox_receipts(const struct engine *e, struct span name) {
     struct span pages[RECEIPT_PAGES];
     size_t count = 0;
@@ -60,13 +75,13 @@ bool engine_outbox_queue_has_room(const struct engine *e, struct span queue, siz
 
 /* `trial` is NULL to store the message. */
 static enum err publish_row(const struct step *s, const struct outbox_row *row,
-                            struct publish_trial *trial) {
+                            struct publish_trial *trial, struct enqueued *ret) {
     struct message_new m = row->message;
     if (m.delay_ms < 0)
         m.delay_ms = queue_in_use(&s->engine->st, row->queue)->effective.base.delay_ms;
     m.delay_ms = outbox_delay_left(m.delay_ms, row->created_at, s->now);
     const struct publish p = {.queue = row->queue, .messages = &m, .count = 1, .trial = trial};
-    return engine_publish(s->engine, s->now, &p, &(struct enqueued){0});
+    return engine_publish(s->engine, s->now, &p, ret);
 }
 
 /* -- deciding ---------------------------------------------------------------------------------- */
@@ -97,7 +112,7 @@ static enum err prepare_queue(const struct step *s, struct outbox_row *row) {
 /* Rejects the row if waiting would not help. Otherwise ERR_QUEUE_FULL, ERR_DISK_FULL or ERR_MEMORY_FULL. */
 static enum err try_publish(struct step *s, struct outbox_row *row) {
     const size_t before = s->trial.room;
-    const enum err err = publish_row(s, row, &s->trial);
+    const enum err err = publish_row(s, row, &s->trial, &(struct enqueued){0});
     const struct small_limit limit =
         err == ERR_QUEUE_FULL ? engine_small_limit(s->engine, row->queue, 1, row->message.payload.n)
                               : (struct small_limit){0};
@@ -218,8 +233,11 @@ static void write_row(const struct step *s, size_t index) {
     if (*outcome == OUTBOX_DEAD_LETTER) {
         write_letter(s, row);
     } else {
-        const enum err err = publish_row(s, row, NULL);
+        struct enqueued result;
+        const enum err err = publish_row(s, row, NULL, &result);
         assert(err == OK);
+        if (result.duplicate)
+            *outcome = OUTBOX_REPEATED;
     }
 }
 

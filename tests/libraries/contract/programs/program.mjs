@@ -96,8 +96,8 @@ const calls = {
     return state && [state.queue, state.status, state.retryCount, state.lastError ?? null];
   },
   async outcome({ queue, uid, wait }) {
-    const { resultOmitted, errorClass, errorDetail, ...rest } = await client.outcome(queue, uid, { waitSeconds: wait });
-    return { ...rest, result_omitted: resultOmitted, error_class: errorClass, error_detail: errorDetail };
+    const { resultOmitted, errorClass, errorDetail, outboxBehind, ...rest } = await client.outcome(queue, uid, { waitSeconds: wait });
+    return { ...rest, result_omitted: resultOmitted, error_class: errorClass, error_detail: errorDetail, outbox_behind: outboxBehind };
   },
   cancel_uid: ({ queue, uid }) => client.cancelByUid(queue, uid),
   report: ({ queue, message_id, wait }) =>

@@ -245,6 +245,9 @@ func call(ctx context.Context, r request) (_ any, err error) {
 		if maps.DeleteFunc(members, func(_ string, value any) bool { return value == "" }); o.Result != nil {
 			members["result"] = string(o.Result)
 		}
+		if o.OutboxBehind {
+			members["outbox_behind"] = true
+		}
 		return members, err
 	case "cancel_uid":
 		return client.CancelByUID(ctx, r.Queue, r.UID)

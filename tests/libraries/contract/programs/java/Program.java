@@ -227,6 +227,10 @@ public final class Program {
                         .put("result_omitted", o.resultOmitted()).put("error", o.error()).put("error_class", o.errorClass())
                         .put("error_detail", o.errorDetail());
             }
+            case "look_up" -> {
+                var lookup = client.lookUp(queue, r.get("uid").asText(), Duration.ZERO);
+                return JSON.createObjectNode().put("state", lookup.outcome().state()).put("outbox_behind", lookup.outboxBehind());
+            }
             case "cancel_uid" -> {
                 return client.cancelByUid(queue, r.get("uid").asText());
             }

@@ -129,7 +129,12 @@ public final class NixieClient {
      * @throws MessageNotFoundException if the uid is unknown
      */
     public MessageOutcome outcome(String queue, String uid, Duration wait) {
-        return Uids.outcome(transport, queue, uid, wait);
+        return lookUp(queue, uid, wait).outcome();
+    }
+
+    /** Like {@link #outcome(String, String, Duration)}, and also says whether an outbox may hold a newer message with the uid. */
+    public Lookup lookUp(String queue, String uid, Duration wait) {
+        return Uids.lookUp(transport, queue, uid, wait);
     }
 
     /**

@@ -43,14 +43,15 @@ final class Uids {
         return "/queues/" + Transport.percentEncode(Arguments.queue(queue)) + "/uids/" + segment + query;
     }
 
-    static MessageOutcome outcome(Transport transport, String queue, String uid, Duration wait) {
+    static Lookup lookUp(Transport transport, String queue, String uid, Duration wait) {
         long end = System.nanoTime() + Arguments.notNegative("wait", wait).toNanos();
         try {
             while (true) {
                 long sentAt = System.nanoTime();
-                MessageOutcome outcome = parse(transport.retry(() -> poll(transport, queue, uid, end)));
+                JsonNode found = transport.retry(() -> poll(transport, queue, uid, end));
+                MessageOutcome outcome = parse(found);
                 if (outcome.done() || System.nanoTime() - end >= 0) {
-                    return outcome;
+                    return new Lookup(outcome, found.path("outbox_behind").asBoolean());
                 }
                 NANOSECONDS.sleep(sentAt + MIN_INTERVAL_NANOS - System.nanoTime());
             }

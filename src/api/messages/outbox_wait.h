@@ -1,0 +1,27 @@
+/* Postpones a uid call until the outboxes that may feed its queue have stored the rows that were committed before it. Loop thread. */
+#pragma once
+
+#include "net/loop.h"
+#include "sources/runner/outbox_catch_up.h"
+
+struct call;
+struct connection;
+
+#define OUTBOX_WAIT_MS 3000
+
+/* A connection's. It lasts through the repetitions of one request. */
+struct outbox_wait {
+    struct catch_up_waiter waiter; /* first; its ticket is 0 before the request's first attempt */
+    struct loop_timer timer;       /* initialized at the first wait */
+    struct connection *connection;
+    struct buf queue;
+};
+
+/* Call it when the request has ended. */
+void outbox_wait_reset(struct outbox_wait *w);
+void outbox_wait_release(struct outbox_wait *w);
+
+/* False if the request is to come again. Otherwise it has set `lagging_outbox`. */
+bool call_await_outboxes(struct call *c) MUST_CHECK;
+/* How long ago the request first came to that function. */
+int64_t call_outbox_wait_ms(const struct call *c);
