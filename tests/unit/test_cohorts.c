@@ -93,7 +93,27 @@ static void one_idle_reading_does_not_report_an_absent_consumer(void) {
     observe(EVIDENCE_IDLE, 2);
     CHECK(contains(job(number).waiting_for, "observation period of 10 s"));
     observe(EVIDENCE_IDLE, PERIOD_S);
-    CHECK(span_equal_str(job(number).waiting_for, "the reason"));
+    CHECK(contains(job(number).waiting_for, "the reason") &&
+          !contains(job(number).waiting_for, "observation period"));
+    end();
+}
+
+static void each_wait_names_the_option_that_ends_it(void) {
+    const uint32_t number = send_first(4, (struct job_new){.sample = 2});
+    observe(EVIDENCE_BEHIND, 2);
+    CHECK(span_equal_str(job(number).waiting_for,
+                         "the reason; to send the rest without this wait, cancel the job and "
+                         "redrive with --without-evidence"));
+    observe(EVIDENCE_ACTIVE, 2);
+    CHECK(contains(job(number).waiting_for, "--observe") &&
+          contains(job(number).waiting_for, "--without-evidence"));
+    observe(EVIDENCE_PROVEN, 2);
+    CHECK(contains(job(number).waiting_for, "--observe"));
+    observe(EVIDENCE_BEHIND, 2 * PERIOD_S);
+    CHECK(span_equal_str(job(number).waiting_for,
+                         "the reason; nixie jobs 1 --cancel ends this wait"));
+    change(number, JOB_CANCELLED);
+    CHECK_EQ(job(number).waiting_for.n, 0);
     end();
 }
 
@@ -381,6 +401,7 @@ int main(void) {
     RUN(by_default_the_wait_ends_once_the_consumer_has_stalled);
     RUN(without_proof_the_window_at_most_doubles_per_period);
     RUN(one_idle_reading_does_not_report_an_absent_consumer);
+    RUN(each_wait_names_the_option_that_ends_it);
     RUN(an_absence_does_not_complete_a_period);
     RUN(no_letter_closes_while_the_source_cannot_see_failures);
     RUN(a_job_without_evidence_stops_until_it_is_resumed);

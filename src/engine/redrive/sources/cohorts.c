@@ -34,6 +34,7 @@ enum {
     STALL_PERIODS = 10,    /* observation periods without progress, which allow for a restart */
     STALL_EXTRA_MAX_MS = 300000, /* the limit on that time beyond the first period */
     EXAMINED_MAX = 100,          /* letters of a cohort that are read for its description */
+    WAY_OUT_MAX = 100,           /* bytes of the advice that ends a wait's text */
 };
 
 static bool is_observed(const struct job *j) {
@@ -489,6 +490,16 @@ static uint64_t count_untaken(const struct job *j) {
     return count;
 }
 
+/* --without-evidence applies only to a new job. */
+static void describe_way_out(const struct job *j, char ret[static WAY_OUT_MAX]) {
+    if (j->image.counts.remaining > 0)
+        snprintf(
+            ret, WAY_OUT_MAX,
+            "to send the rest without this wait, cancel the job and redrive with --without-evidence");
+    else
+        snprintf(ret, WAY_OUT_MAX, "nixie jobs %" PRIu32 " --cancel ends this wait", j->number);
+}
+
 /* The oldest cohort explains the wait, and an undecided one takes precedence. */
 static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms) {
     const struct cohort *c = j->sending.cohorts;
@@ -496,7 +507,8 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
         if (other->reason && (!c->reason || is_decided(c) || !is_decided(other)))
             c = other;
     j->sending.wait_ms = c ? remaining_wait_ms(c, clock_ms) : 0;
-    char text[SAMPLE_REASON_MAX] = "";
+    char text[SAMPLE_REASON_MAX + 2 * WAY_OUT_MAX] = "", way_out[WAY_OUT_MAX];
+    describe_way_out(j, way_out);
     if (c && is_sampling(j) && j->sending.sample_obstacle)
         snprintf(text, sizeof text, "%s", j->sending.sample_obstacle);
     else if (c && clock_ms >= c->closes_at &&
@@ -504,18 +516,19 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
         snprintf(text, sizeof text,
                  "the source is paused, disconnected, full or behind, so it cannot see failures");
     else if (c && c->evidence == EVIDENCE_PROVEN)
-        snprintf(text, sizeof text,
-                 "the consumer has taken the %s; waiting %" PRId64
-                 " s more for letters that fail again, based on %s",
-                 is_sampling(j) ? "sample" : "letters", howmany(j->sending.wait_ms, 1000),
-                 c->wait_basis ? c->wait_basis : "a default");
+        snprintf(
+            text, sizeof text,
+            "the consumer has taken the %s; waiting %" PRId64
+            " s more for letters that fail again, based on %s; nixie redrive --observe sets this time",
+            is_sampling(j) ? "sample" : "letters", howmany(j->sending.wait_ms, 1000),
+            c->wait_basis ? c->wait_basis : "a default");
     else if (c && c->reason && c->evidence == EVIDENCE_ACTIVE)
         snprintf(text, sizeof text,
                  "%s; the letters count as unverified after one observation period of %" PRId64
-                 " s",
-                 c->reason, c->period_ms / 1000);
+                 " s, which --observe sets; %s",
+                 c->reason, c->period_ms / 1000, way_out);
     else if (c && c->reason)
-        snprintf(text, sizeof text, "%s", c->reason);
+        snprintf(text, sizeof text, "%s; %s", c->reason, way_out);
     text_replace(&j->sending.waiting_for, span_str(text));
 }
 
