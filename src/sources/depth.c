@@ -1,13 +1,17 @@
 #include "sources/depth.h"
 
-void depth_conclude(struct depth_history *history, struct span queue, int64_t depth,
-                    bool has_consumer, struct source_cohort *cohort) {
+void depth_conclude(struct depth_history *history, struct span queue, struct depth_reading reading,
+                    struct source_cohort *cohort) {
     queue = span_cut_utf8(queue, 256);
-    if (depth < history->lowest)
-        source_cohort_conclude(cohort, EVIDENCE_BEHIND,
-                               "the queue %.*s has not drained yet, but its backlog is falling",
-                               (int)queue.n, queue.p);
-    else if (has_consumer || depth < history->last)
+    const bool has_fallen = reading.messages < history->last.messages;
+    const bool is_new_low = reading.messages < history->lowest;
+    depth_note(history, reading);
+    if (is_new_low && !history->has_risen)
+        source_cohort_conclude(
+            cohort, EVIDENCE_BEHIND,
+            "the backlog of the queue %.*s is falling, and may still be ahead of the letters",
+            (int)queue.n, queue.p);
+    else if (reading.has_consumer || has_fallen)
         source_cohort_conclude(cohort, EVIDENCE_ACTIVE,
                                "the queue %.*s has a consumer, but has not drained", (int)queue.n,
                                queue.p);
@@ -15,8 +19,18 @@ void depth_conclude(struct depth_history *history, struct span queue, int64_t de
         source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the queue %.*s has not drained, and shows no consumer activity",
                                (int)queue.n, queue.p);
-    cohort->progress += depth < history->lowest;
-    if (history->lowest == 0 || depth < history->lowest)
-        history->lowest = depth;
-    history->last = depth;
+    cohort->progress += is_new_low;
+    if (history->lowest == 0 || is_new_low)
+        history->lowest = reading.messages;
+}
+
+void depth_note(struct depth_history *history, struct depth_reading reading) {
+    const struct depth_reading last = history->last;
+    history->has_risen |=
+        last.messages > 0 && (reading.messages > last.messages || reading.waiting > last.waiting);
+    history->last = reading;
+}
+
+void depth_note_empty(struct depth_history *history) {
+    history->has_risen = true;
 }

@@ -2,8 +2,10 @@
 import collections
 import contextlib
 import os
+import re
 import signal
 import subprocess
+import time
 
 from lib.client import Client
 from lib.observe import eventually
@@ -146,6 +148,30 @@ class QueueBrokerTests:
         assert broker.take(broker.work, 1) == ["a"]
         nixie.wait(sent=2, lag=0)
         assert nixie.letters() == []
+
+    def test_a_falling_backlog_holds_a_sample_only_until_live_messages_arrive(self, nixie, broker):
+        broker.put(broker.dlq, ["letter"] * 2)
+        nixie.collect(2, observe_seconds=3)
+        broker.put(broker.work, ["ahead"] * 300)
+        path = f"/redrives/{nixie.redrive(topic=broker.work, sample=1)['id']}"
+
+        def work(consumed, arrived):
+            broker.consume(broker.work, consumed)
+            broker.put(broker.work, ["live"] * arrived)
+            time.sleep(0.2)
+            return nixie.call("GET", path)
+
+        eventually(lambda: re.search("is falling.*--without-evidence", str(work(1, 0)["waiting_for"])), 120)
+        for _ in range(40):  # more than two periods
+            assert work(1, 0)["sent"] == 1
+
+        broker.put(broker.work, ["live"] * 20)
+        eventually(lambda: "no consumer" in nixie.call("GET", path)["waiting_for"], 120)
+        for _ in range(20):
+            assert work(0, 1)["sent"] == 1
+
+        eventually(lambda: work(10, 9)["sent"] == 2, 120)
+        assert broker.depth(broker.work) > 20 and nixie.call("GET", path)["unverified"] >= 1
 
     def test_dry_run_counts_and_warns_of_removal(self, nixie, broker):
         broker.put(broker.dlq, numbered(17))

@@ -329,7 +329,7 @@ bool rabbit_destinations_inspect(struct rabbit_router *router,
 /* -- evidence -------------------------------------------------------------------------------- */
 
 struct observation {
-    int64_t started_at, retry_ms, delayed_retry_ms, ttl_ms;
+    int64_t started_at, retry_ms, delayed_retry_ms, ttl_ms, wait_queue_depth;
     char next[RABBIT_NAME_MAX + 1]; /* the queue after a wait queue, or empty */
     bool has_left_wait_queue, has_had_consumer, has_depth_changed;
     struct depth_history depth;
@@ -356,13 +356,18 @@ static bool start_observation(struct rabbit_client *c, const struct source_desti
 /* Without the unacknowledged messages, there is no proof. */
 static void conclude_from_depth(struct observation *o, const struct rabbit_request *queue,
                                 struct source_cohort *cohort) {
-    o->has_depth_changed |= o->depth.last > 0 && queue->messages != o->depth.last;
+    o->has_depth_changed |= o->depth.last.messages > 0 && queue->messages != o->depth.last.messages;
     /* A greater depth can also be a steady backlog. */
     const bool is_stalled =
         !o->has_depth_changed && (uint64_t)queue->messages <= cohort->destination->letters;
+    if (queue->messages == 0 && queue->consumers > 0)
+        depth_note_empty(&o->depth);
     if (queue->messages > 0)
-        depth_conclude(&o->depth, queue->queue, queue->messages,
-                       queue->consumers > 0 && !is_stalled, cohort);
+        depth_conclude(&o->depth, queue->queue,
+                       (struct depth_reading){.messages = queue->messages,
+                                              .waiting = queue->messages,
+                                              .has_consumer = queue->consumers > 0 && !is_stalled},
+                       cohort);
     else
         source_cohort_conclude(
             cohort, EVIDENCE_ACTIVE,
@@ -393,8 +398,8 @@ static void follow_wait_queue(struct observation *o, const struct rabbit_request
     o->has_left_wait_queue =
         queue->messages == 0 ||
         (o->ttl_ms < RABBIT_RETRY_MS_MAX ? clock_awake_ms() > o->started_at + o->ttl_ms
-                                         : queue->messages < o->depth.last);
-    o->depth.last = o->has_left_wait_queue ? 0 : queue->messages;
+                                         : queue->messages < o->wait_queue_depth);
+    o->wait_queue_depth = queue->messages;
     source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the letters are in the wait queue %.*s",
                            TEXT(queue->queue));
 }

@@ -46,10 +46,13 @@ static int64_t settled_count(const struct figures *f) {
 }
 
 /* The cohort is at the end of the queue, so the consumers have not reached it before they settle as many messages as the
- * queue had. Reaching that count proves nothing: other messages can pass a letter that is being retried. */
+ * queue had. The figures are later than the first reading, so each count of ready messages is an upper bound. Reaching the
+ * goal proves nothing: other messages can pass a letter that is being retried. */
 static void update_goal(struct rabbit_statistics *s, const struct figures *f) {
+    /* A count of 0 is not trusted, because a queue without a leader may report it. */
+    const int64_t ahead = s->first_ready > 0 ? MIN(f->ready, s->first_ready) : f->ready;
     if (s->goal == 0 || f->deliveries < s->deliveries)
-        s->goal = f->first_deliveries + f->ready;
+        s->goal = f->first_deliveries + ahead;
     s->deliveries = f->deliveries;
     s->is_behind = f->deliveries > 0 && settled_count(f) < s->goal;
 }
@@ -63,8 +66,10 @@ void rabbit_conclude_delayed(struct span queue, struct source_cohort *cohort) {
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,
                                 struct span queue, int64_t ready, struct source_cohort *cohort) {
     const int64_t now = clock_awake_ms();
-    if (s->current_at == 0)
+    if (s->current_at == 0) {
         s->current_at = now + RABBIT_STATISTICS_DELAY_MS;
+        s->first_ready = ready;
+    }
     struct figures f = {0};
     const bool has_figures =
         rabbit_has_management(c->context->config) && read_figures(c, queue, &f);
@@ -98,4 +103,9 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
             cohort, EVIDENCE_BEHIND,
             "the consumers of the queue %.*s have not acknowledged all messages up to the letters%s",
             (int)queue.n, queue.p, has_figures ? "" : ", and the management API does not answer");
+    else if (s->deliveries > 0 && cohort->evidence == EVIDENCE_BEHIND)
+        source_cohort_conclude(
+            cohort, EVIDENCE_ACTIVE,
+            "the consumers of the queue %.*s have settled as many messages as were ahead of the letters",
+            (int)queue.n, queue.p);
 }

@@ -267,13 +267,16 @@ static bool observe_by_peeking(struct bus_writer *w, struct source_cohort *cohor
 static void observe_by_counting(struct bus_writer *w, struct source_cohort *cohort) {
     struct watch *watch = watch_of(cohort);
     const struct bus_settings now = bus_settings_get(&w->admin, span_str(watch->path));
+    const bool is_current = clock_awake_ms() >= watch->started_at + COUNT_LAG_MS;
+    if (now.is_known && now.active == 0 && is_current)
+        depth_note_empty(&watch->depth);
     if (!now.is_known || now.active < 0)
         conclude(cohort, EVIDENCE_UNAVAILABLE,
                  "is partitioned, and its messages cannot be counted: ", w->admin.error);
     else if (watch->may_drop_duplicates)
         conclude(cohort, EVIDENCE_UNAVAILABLE,
                  "may have dropped the letters as duplicates, because message-id is keep", "");
-    else if (now.active == 0 && clock_awake_ms() < watch->started_at + COUNT_LAG_MS)
+    else if (now.active == 0 && !is_current)
         conclude(cohort, EVIDENCE_PENDING, "has counts that may not include the letters yet", "");
     else if (now.active == 0 && now.scheduled > 0)
         conclude(cohort, EVIDENCE_ACTIVE,
@@ -281,7 +284,9 @@ static void observe_by_counting(struct bus_writer *w, struct source_cohort *coho
     else if (now.active == 0)
         cohort->evidence = EVIDENCE_PROVEN;
     else
-        depth_conclude(&watch->depth, span_str(watch->path), now.active, false, cohort);
+        depth_conclude(&watch->depth, span_str(watch->path),
+                       (struct depth_reading){.messages = now.active, .waiting = now.active},
+                       cohort);
 }
 
 bool bus_observe(void *writer, struct source_cohort *cohort) {

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 /* -- the check before a send ----------------------------------------------------------------- */
 
@@ -204,12 +205,20 @@ static int64_t highest_recent_depth(struct observation *o, int64_t depth) {
     return o->readings >= READINGS ? depth : -1;
 }
 
+static struct depth_reading reading_of(const struct sqs_attributes *a) {
+    return (struct depth_reading){.messages = a->messages,
+                                  .waiting = a->messages - a->in_flight,
+                                  .has_consumer = a->in_flight > 0};
+}
+
 static void conclude(struct observation *o, struct source_cohort *cohort) {
     const struct sqs_queue *q = &o->queue;
     const struct sqs_attributes *a = &q->attributes;
     const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
     const int64_t highest = highest_recent_depth(o, a->messages);
     cohort->depth = elapsed_ms >= o->lag_ms ? (uint64_t)MAX(highest, 0) : 0;
+    if (elapsed_ms >= o->lag_ms && a->messages == 0)
+        depth_note_empty(&o->depth);
     if (q->error[0] != '\0' || a->messages < 0)
         source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
                                "the depth of the queue %s is unknown (%s)", q->name,
@@ -222,11 +231,24 @@ static void conclude(struct observation *o, struct source_cohort *cohort) {
         source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
                                "the letters may have expired in the queue %s", q->name);
     else if (a->messages > 0)
-        depth_conclude(&o->depth, span_str(q->name), a->messages, a->in_flight > 0, cohort);
+        depth_conclude(&o->depth, span_str(q->name), reading_of(a), cohort);
     else
         source_cohort_conclude(cohort, highest == 0 ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE,
                                "the queue %s has not stayed empty yet", q->name);
     cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : a->retry_ms;
+}
+
+/* Between two regular readings, the departures can hide every arrival. */
+static void look_for_arrivals(struct sqs_writer *w, struct observation *o) {
+    enum { EXTRA_READINGS = 5, PAUSE_US = 10000 };
+    struct sqs_queue q = o->queue;
+    for (int i = 0; i < EXTRA_READINGS && !o->depth.has_risen; i++) {
+        (void)usleep(PAUSE_US);
+        sqs_queues_describe(w->client, &q, 1);
+        if (q.error[0] != '\0' || q.attributes.messages <= 0)
+            return;
+        depth_note(&o->depth, reading_of(&q.attributes));
+    }
 }
 
 bool sqs_observe(void *writer, struct source_cohort *cohort) {
@@ -239,5 +261,7 @@ bool sqs_observe(void *writer, struct source_cohort *cohort) {
     if (q->error[0] != '\0' && q->failure == SQS_TRANSIENT)
         return source_fail(w->context, "%s", q->error);
     conclude(o, cohort);
+    if (cohort->evidence == EVIDENCE_BEHIND)
+        look_for_arrivals(w, o);
     return true;
 }

@@ -104,6 +104,12 @@ class Broker:
     def take(self, queue, count):
         return [body.decode() for _, _, body in self.receive(queue, count)]
 
+    def consume(self, queue, count):
+        """Gets and acknowledges one at a time, and returns the bodies."""
+        bodies = [self.channel.basic_get(queue, auto_ack=True)[2] for _ in range(count)]
+        assert None not in bodies, "the queue is empty"
+        return bodies
+
     def fail(self, count, queue=None):
         for method, _, _ in self.receive(queue or self.work, count):
             self.channel.basic_reject(method.delivery_tag, requeue=False)

@@ -1,4 +1,7 @@
 """Evidence from the management API's statistics, against RabbitMQ 4.2."""
+import itertools
+import time
+
 import pytest
 
 from lib.observe import eventually
@@ -40,6 +43,29 @@ def test_a_steady_backlog_passes_and_a_hung_consumer_does_not(nixie, broker):
     passed, waiting = (nixie.call("GET", path) for path in paths)
     assert passed["state"] != "stopped", passed
     assert (passed["unverified"], waiting["state"]) == (1, "sampling"), waiting
+
+
+def test_a_falling_backlog_holds_the_sample_only_until_the_messages_ahead_are_settled(nixie, broker):
+    """The depth falls at every reading, so only the statistics show that the consumer has passed the sample."""
+    broker.put(broker.dlq, ["letter"] * 2)
+    nixie.collect(2, observe_seconds=6)
+    broker.put(broker.work, ["ahead"] * 1500)
+    eventually(lambda: "messages_unacknowledged" in broker.server.manage(f"queues/%2F/{broker.work}", "GET"), 120)
+    worker = broker.connection.channel()
+    worker.basic_qos(prefetch_count=1)
+    deliveries, bodies = worker.consume(broker.work, inactivity_timeout=60), set()
+    path = f"/redrives/{nixie.redrive(topic=broker.work, sample=1)['id']}"
+
+    def work():
+        for method, _, body in itertools.islice(deliveries, 5):
+            bodies.add(body)
+            worker.basic_ack(method.delivery_tag)
+        broker.put(broker.work, ["live"] * 4)
+        time.sleep(0.05)
+        return nixie.call("GET", path)["sent"] == 2
+    eventually(work, 300)
+    assert b"letter" in bodies and broker.depth(broker.work) > 20
+    assert nixie.call("GET", path)["unverified"] == 1
 
 
 def test_statistics_count_although_the_api_failed_at_the_first_reading(nixie, broker):

@@ -2,6 +2,7 @@
 import contextlib
 import re
 import subprocess
+import time
 import types
 
 import pytest
@@ -59,6 +60,22 @@ class SqsTests(QueueBrokerTests):
             nixie.wait(collected=count)
             nixie.redrive()
             nixie.wait(sent=count)
+
+    def test_steady_arrivals_behind_a_sample_do_not_hold_it(self, nixie, broker):
+        """Each arrival follows a departure, so the depth hardly ever rises from one second to the next."""
+        broker.put(broker.dlq, ["letter"] * 2)
+        nixie.collect(2, observe_seconds=10)
+        broker.put(broker.work, ["ahead"] * 200)
+        path = f"/redrives/{nixie.redrive(topic=broker.work, sample=1)['id']}"
+
+        def work():
+            for arrivals in [0] + [1] * 9:
+                broker.consume(broker.work, 1)
+                broker.put(broker.work, ["live"] * arrivals)
+                time.sleep(0.03)
+            return nixie.call("GET", path)["sent"] == 2
+        eventually(work, 300)
+        assert broker.depth(broker.work) > 20
 
     def test_a_live_fifo_group_keeps_its_order(self, nixie, fifo):
         fifo.put(fifo.work, numbered(25), MessageGroupId="g")
