@@ -1,6 +1,7 @@
 package nixie
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,11 @@ import (
 	"time"
 )
 
-const maxHungHandlers = 32 // or the concurrency, if that is higher
+const (
+	maxHungHandlers = 32              // or the concurrency, if that is higher
+	cancelWait      = 2 * time.Second // for a cancelled handler to return
+	timeLimitWait   = time.Second     // ends that wait after the time limit, within the server's grace of 2 seconds
+)
 
 // action is an item of a settle request.
 type action struct {
@@ -64,6 +69,9 @@ type delivery struct {
 	expiresAt   time.Time     // zero once the lease counts as lost
 	extension   chan result
 	isAnnounced bool // the latest extension had the flag Stopping
+
+	fixedOutcome *action // set by interrupt
+	abandonAt    time.Time
 }
 
 func (w *worker) process(message *claimed) {
@@ -89,17 +97,16 @@ func (d *delivery) supervise() action {
 	d.renew(d.claimedAt)
 	go d.handle(ctx)
 
-	stopping := d.stopping.Done()
+	stopping, graceEnded := d.stopping.Done(), d.graceEnded
 	for {
 		timer := time.NewTimer(d.untilNextDeadline())
 		select {
 		case outcome := <-d.outcome:
 			timer.Stop()
-			return outcome
-		case <-d.abandoning:
-			timer.Stop()
-			cancel(ErrShutdown)
-			return release
+			return *cmp.Or(d.fixedOutcome, &outcome)
+		case <-graceEnded:
+			graceEnded = nil
+			d.interrupt(ErrShutdown, release)
 		case <-stopping:
 			stopping = nil
 		case result := <-d.extension:
@@ -107,8 +114,11 @@ func (d *delivery) supervise() action {
 		case <-timer.C:
 		}
 		timer.Stop()
-		if d.limit > 0 && time.Since(d.claimedAt) >= d.limit && len(d.outcome) == 0 {
-			return d.timeOut()
+		if d.fixedOutcome == nil && d.limit > 0 && time.Since(d.claimedAt) >= d.limit && len(d.outcome) == 0 {
+			d.timeOut()
+		}
+		if d.fixedOutcome != nil && !time.Now().Before(d.abandonAt) {
+			return d.abandon()
 		}
 		d.keepLease()
 	}
@@ -149,10 +159,10 @@ func (d *delivery) failWith(err error, f failure, isPermanent bool) action {
 
 func (d *delivery) untilNextDeadline() time.Duration {
 	wait := d.lease
-	if d.limit > 0 {
+	if d.limit > 0 && d.fixedOutcome == nil {
 		wait = min(wait, d.limit-time.Since(d.claimedAt))
 	}
-	for _, deadline := range []time.Time{d.extendAt, d.expiresAt} {
+	for _, deadline := range []time.Time{d.extendAt, d.expiresAt, d.abandonAt} {
 		if !deadline.IsZero() {
 			wait = min(wait, time.Until(deadline))
 		}
@@ -194,14 +204,34 @@ func (d *delivery) loseLease(reason string) {
 	d.cancel(ErrLeaseLost)
 }
 
-// timeOut abandons the handler. Its stack is read before the cancellation, so that the cause names the function that hung.
-func (d *delivery) timeOut() action {
+// timeOut reads the handler's stack before the cancellation, so that the cause names the function that hung.
+func (d *delivery) timeOut() {
 	header, hasStarted := d.goroutine.Load().([]byte)
 	f := failure{Class: "attempt_timeout", Error: fmt.Sprintf("%v of %d s", ErrTimeLimit, roundUp(d.limit))}
 	if hasStarted {
 		f.Detail = stackOf(header)
 	}
-	d.cancel(ErrTimeLimit)
+	d.interrupt(ErrTimeLimit, d.failWith(ErrTimeLimit, f, false))
+}
+
+// interrupt cancels the handler, and fixes the outcome. That is sent when the handler returns, or at abandonAt.
+func (d *delivery) interrupt(cause error, outcome action) {
+	if d.fixedOutcome != nil {
+		return
+	}
+	wait := cancelWait
+	if d.limit > 0 {
+		wait = min(wait, d.limit+timeLimitWait-time.Since(d.claimedAt))
+	}
+	d.fixedOutcome, d.abandonAt = &outcome, time.Now().Add(wait)
+	d.cancel(cause)
+}
+
+// abandon ends the wait for an interrupted handler. After a timeout, it counts as hung until it returns.
+func (d *delivery) abandon() action {
+	if d.fixedOutcome.Action == release.Action {
+		return release
+	}
 	if hung := d.hung.Add(1); hung > int64(max(maxHungHandlers, cap(d.slots))) {
 		d.fail(fmt.Errorf("%d handlers are hung; restart the process to free them", hung))
 	}
@@ -209,5 +239,5 @@ func (d *delivery) timeOut() action {
 		<-d.outcome
 		d.hung.Add(-1)
 	}()
-	return d.failWith(ErrTimeLimit, f, false)
+	return *d.fixedOutcome
 }

@@ -32,7 +32,8 @@ type WorkerConfig struct {
 	// Lease is the longest time after a crash until a message is delivered again. It is extended while the handler runs.
 	// The default is the queue's.
 	Lease time.Duration
-	// Grace is how long a shutdown waits for running handlers before it returns their messages to the queue. The default is no limit.
+	// Grace is how long a shutdown waits for running handlers before it cancels them. Their messages return to the queue when they
+	// end, or after two more seconds. The default is no limit.
 	Grace time.Duration
 	// Name appears in the attempt history. The default is NIXIE_WORKER, or HOST:PID.
 	Name string
@@ -62,7 +63,7 @@ type worker struct {
 	stopping    context.Context
 	stop        context.CancelFunc
 	graceEndsAt atomic.Pointer[time.Time]
-	abandoning  chan struct{} // closed when the running handlers are to be abandoned
+	graceEnded  chan struct{} // closed when the running handlers are to be cancelled
 	firstError  atomic.Pointer[error]
 
 	slots     chan struct{}  // has an element for each slot that is not free
@@ -122,7 +123,7 @@ func (c *Client) Work(ctx context.Context, queue string, handler Handler, config
 		handler:    handler,
 		claim:      claimRequest{LeaseSeconds: roundUp(config.Lease)},
 		base:       context.WithoutCancel(ctx),
-		abandoning: make(chan struct{}),
+		graceEnded: make(chan struct{}),
 		slots:      make(chan struct{}, concurrency),
 		items:      make(chan item, 2*concurrency),
 	}
@@ -153,7 +154,7 @@ func (w *worker) run(grace time.Duration) {
 			w.graceEndsAt.Store(&end)
 			if sleep(working, grace) {
 				sleep(polling, pollDuration+time.Second-grace) // the last poll would claim a released message again
-				close(w.abandoning)
+				close(w.graceEnded)
 			}
 		})
 	}

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from ._runner import Runner
     from ._shared_loop import LoopJob
 
+TIME_LIMIT_WAIT_SECONDS = 1  # ends the wait for a cancelled handler after the time limit, within the server's grace of 2 seconds
+
 
 @functools.lru_cache(maxsize=16)  # the messages of one claim have the same times
 def seconds_between(start: str, end: str) -> int:
@@ -30,14 +32,25 @@ class Lease:
         self.seconds = seconds_between(raw["updated_at"], raw["lease_expires_at"]) if "lease_expires_at" in raw else math.inf
         self._claimed_at = now
         self.overtime = 0.0
+        self.has_ended = self.is_cancelled = False
         self.set_limit(raw)
-        self.has_ended = False
         self.renew(now)
 
     def set_limit(self, reply: dict[str, Any]) -> None:
         """The replies to a claim and to each extension have the queue's current time limit."""
-        self.limit_seconds: float = reply.get("max_attempt_seconds", math.inf)
-        self.deadline = self._claimed_at + self.limit_seconds + self.overtime
+        if not self.is_cancelled:
+            self.limit_seconds: float = reply.get("max_attempt_seconds", math.inf)
+            self.deadline = self._claimed_at + self.limit_seconds + self.overtime
+
+    def cancel(self, wait_seconds: float) -> None:
+        """The lease is still extended, and the deadline becomes the end of the wait for the handler."""
+        self.is_cancelled = True
+        self.deadline = min(time.monotonic() + wait_seconds, self._claimed_at + self.limit_seconds + TIME_LIMIT_WAIT_SECONDS)
+
+    @property
+    def is_revoked(self) -> bool:
+        """True if the handler must not start or go on."""
+        return self.has_ended or self.is_cancelled
 
     def add_overtime(self, seconds: float) -> None:
         """Counts from now, because a new limit can put the deadline far in the past."""
@@ -64,6 +77,7 @@ class Message:
 
     _runner: "Runner | None" = None  # set if one of its threads calls the handler
     _has_started = False  # its handler has been called; the session's lock guards it
+    _was_told_to_stop = False  # so a handler that returns may not have finished
     _is_drained = False  # a test runs it, and skips all waits
 
     def __init__(self, raw: dict[str, Any]) -> None:
@@ -105,8 +119,13 @@ class Message:
 
     @property
     def lease_lost(self) -> bool:
-        """True if the lease has ended or could not be extended in time. Another worker may then be processing the message."""
-        return self._lease.has_ended or time.monotonic() > self._lease.expires_at
+        """True after the time limit or the grace period, and if the lease has ended or could not be extended in time.
+
+        The handler should then return, because another worker may have the message, or will get it soon.
+        """
+        if is_lost := self._lease.is_revoked or time.monotonic() > self._lease.expires_at:
+            self._was_told_to_stop = True
+        return is_lost
 
     def __repr__(self) -> str:
         return f"<nixie.Message {self.id} of {self.queue!r}, attempt {self.attempt}>"

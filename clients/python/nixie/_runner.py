@@ -2,8 +2,8 @@
 
 1. An ordinary function runs in one of `concurrency` threads. They are daemons, so an abandoned one does not keep the process alive.
 2. All coroutines run on the worker's event loop. If it has none, a coroutine that a function returns gets its own, in the same thread.
-3. A handler that reaches the time limit is interrupted: its task is cancelled, or its thread is abandoned and replaced. A thread that
-   finds its message missing from `_threads` has been abandoned.
+3. A handler that reaches the time limit or the end of the grace period is cancelled: `lease_lost` becomes true, and its task is cancelled.
+   If it outlasts the wait after the time limit, its thread is abandoned and replaced, and finds its message missing from `_threads`.
 4. The loop times out its own tasks, unless it is blocked. If a handler blocks it, only that attempt fails, and the others are released.
 5. The thread of a Django task waits for its coroutine on the shared loop, to which rule 4 applies too. After a task that retires its
    thread, a new one takes over the slot.
@@ -32,8 +32,9 @@ if TYPE_CHECKING:
 log = logging.getLogger("nixie")
 
 ABANDONED_THREADS_MAX = 32  # or the concurrency, if that is higher
+CANCEL_WAIT_SECONDS = 2  # the time that a cancelled handler keeps its message
 CLEANUP_SECONDS = 5  # the time that a cancelled task has to end
-BLOCKED_LOOP_SECONDS = 0.5  # well within the server's grace after the time limit
+BLOCKED_LOOP_SECONDS = 0.5  # well within the wait after the time limit
 
 
 def cancel(task: asyncio.Task[Any]) -> None:
@@ -88,7 +89,7 @@ class Runner:
         try:
             for number in range(threads):
                 self._start_thread(f"nixie-handler-{number}")
-            self._session.run(self._dispatch, self._time_out)
+            self._session.run(self._dispatch, self._time_out, self._release)
         except BaseException as error:  # such as too many threads
             self._session.fail(error)
         for _ in range(threads):
@@ -96,8 +97,9 @@ class Runner:
         self._cancel_jobs()
 
     async def cancel_tasks(self) -> None:
-        for task in self._tasks.values():
-            cancel(task)
+        for message, task in self._tasks.items():
+            if not message._lease.is_cancelled:  # a second cancellation would interrupt its cleanup
+                cancel(task)
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     def _dispatch(self, messages: list[Message]) -> None:
@@ -123,31 +125,77 @@ class Runner:
         fields = with_task_name(message, describe(error))
         return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), "exception": error, **fields}
 
-    # The time limit
+    # Cancellation
+
+    def _job_of(self, message: Message) -> "LoopJob | None":
+        return message._loop_job if message in self._threads else None
 
     def _time_out(self, message: Message) -> None:
-        if (job := message._loop_job) is not None and message in self._threads:
-            if message._lease.overtime:
-                self._time_out_job(job)
-            else:
-                message._lease.add_overtime(BLOCKED_LOOP_SECONDS)
-                job.shared.loop.call_soon_threadsafe(self._session.if_running, message, lambda _: self._time_out_job(job))
-        elif (thread := self._threads.pop(message, None)) is not None:
-            if message in self._tasks:
-                with contextlib.suppress(RuntimeError):  # the thread has just closed its loop
-                    self._time_out_task(message)
+        """Applies rule 4."""
+        def cancel_in_loop(_: Message) -> None:
+            if self._job_of(message) is job:  # otherwise it has just ended
+                self._cancel_overdue(message)
+
+        job = self._job_of(message)
+        if message in self._threads:
+            loop = None if job is None else job.shared.loop
+        else:
+            loop = self._loop
+        if loop is None or message._lease.overtime:
+            self._cancel_overdue(message)
+        else:
+            message._lease.add_overtime(BLOCKED_LOOP_SECONDS)
+            loop.call_soon_threadsafe(self._session.if_cancellable, message, cancel_in_loop)
+
+    def _cancel_overdue(self, message: Message) -> None:
+        job, task = self._job_of(message), self._tasks.get(message)
+        outcome, wait_seconds = RELEASE, CANCEL_WAIT_SECONDS
+        if task is not None and task.done():  # its result has not been collected
+            outcome, wait_seconds = outcome_of(task), 0
+        elif (stack := self._hung_stack(message)) is not None:
+            fields = with_task_name(message, _stacks.describe_timeout(message._lease.limit_seconds, stack))
+            log.warning("%r timed out\n%s", message, fields["detail"])
+            outcome = {"action": "fail", "exception": TimeoutError(fields["detail"]), **fields}
+        self._cancel(message, outcome, wait_seconds, lambda: self._abandon(message, job, had_task=task is not None))
+
+    def _hung_stack(self, message: Message) -> _stacks.Stack | None:
+        """Returns None if the handler is not at fault, because it has not started or another one blocks its loop."""
+        if not message._has_started:
+            return None
+        if (job := self._job_of(message)) is not None:
+            if (task := job.task) is None or job.shared.running_job() not in (None, job):
+                return None
+            return _stacks.of_coroutine(task.get_coro()) or []
+        if (task := self._tasks.get(message)) is not None:
+            running = asyncio.current_task(task.get_loop())
+            is_bystander = running is not task and running in list(self._tasks.values())
+            return None if is_bystander else _stacks.of_coroutine(task.get_coro())
+        thread = self._threads.get(message)
+        return None if thread is None else _stacks.of_thread(thread, below=Runner._work.__code__)
+
+    def _release(self, message: Message) -> None:
+        self._cancel(message, RELEASE, CANCEL_WAIT_SECONDS)
+
+    def _cancel(self, message: Message, outcome: Outcome, wait_seconds: float, on_abandon: Callable[[], None] | None = None) -> None:
+        self._session.cancel(message, outcome, wait_seconds, on_abandon)  # first, so that no task starts after the check below
+        job = self._job_of(message)
+        task = self._tasks.get(message) if job is None else job.task
+        if task is not None:
+            message._was_told_to_stop = True
+            with contextlib.suppress(RuntimeError):  # a thread has just closed its loop
+                task.get_loop().call_soon_threadsafe(cancel, task)
+
+    def _abandon(self, message: Message, job: "LoopJob | None", *, had_task: bool) -> None:
+        """Replaces the thread of a handler that has outlasted the wait, or holds its slot while the loop is blocked."""
+        if (thread := self._threads.pop(message, None)) is not None:
+            if job is not None:
+                self._watch_job(job, thread)
+            elif had_task:
                 self._count_after_cleanup(thread)
             else:
-                self._report_hang(message, _stacks.of_thread(thread, below=Runner._work.__code__))
                 self._count_abandoned(thread)
             self._start_thread(thread.name)
-        elif self._loop is None:  # not started
-            self._session.abandon(message, RELEASE)
-        elif not message._lease.overtime:
-            message._lease.add_overtime(BLOCKED_LOOP_SECONDS)
-            self._loop.call_soon_threadsafe(self._session.if_running, message, self._time_out_task)
-        else:
-            self._time_out_task(message)
+        elif self._loop is not None:
             self._loop.call_soon_threadsafe(self._session.hold_slot())  # a blocked loop could not start another message
             if self._session.limits.max_abandoned is not None:
                 self._fail_unless_responsive(self._loop)
@@ -158,27 +206,6 @@ class Runner:
         timer.daemon = True
         timer.start()
         loop.call_soon_threadsafe(timer.cancel)
-
-    def _time_out_task(self, message: Message) -> None:
-        task = self._tasks.get(message)
-        if task is None or task.done():  # not started, or its result has not been collected
-            self._session.abandon(message, RELEASE if task is None else outcome_of(task))
-            return
-        running = asyncio.current_task(task.get_loop())
-        is_bystander = running is not task and running in list(self._tasks.values())
-        if is_bystander or (stack := _stacks.of_coroutine(task.get_coro())) is None:
-            self._session.abandon(message, RELEASE)
-        else:
-            self._report_hang(message, stack)
-        task.get_loop().call_soon_threadsafe(cancel, task)
-
-    def _report_hang(self, message: Message, stack: _stacks.Stack) -> None:
-        if not message._has_started:  # the check of Django's connections hangs
-            self._session.abandon(message, RELEASE)
-            return
-        fields = with_task_name(message, _stacks.describe_timeout(message._lease.limit_seconds, stack))
-        log.warning("%r timed out\n%s", message, fields["detail"])
-        self._session.abandon(message, {"action": "fail", "exception": TimeoutError(fields["detail"]), **fields})
 
     # Threads
 
@@ -197,7 +224,7 @@ class Runner:
 
     def _work(self, message: Message) -> bool:
         """Returns False if this thread has been abandoned or replaced."""
-        if self._session.is_stopping or message._lease.has_ended:
+        if self._session.is_stopping or message._lease.is_revoked:
             self._session.finish(message, RELEASE)
             return True
         self._threads[message], message._runner = threading.current_thread(), self
@@ -244,37 +271,31 @@ class Runner:
         return self._session.begin(message)
 
     def release_job(self, job: "LoopJob") -> None:
-        self._session.if_running(job.message, lambda _: self._interrupt_job(job, is_bystander=True))
+        """Its loop is blocked and has been replaced, so no wait would help."""
+        def release(message: Message) -> None:
+            if self._job_of(message) is job:  # otherwise it has just ended
+                self._cancel(message, RELEASE, 0, lambda: self._abandon(message, job, had_task=True))
 
-    def _time_out_job(self, job: "LoopJob") -> None:
-        self._interrupt_job(job, is_bystander=job.shared.running_job() not in (None, job))
+        self._session.if_cancellable(job.message, release)
 
-    def _interrupt_job(self, job: "LoopJob", *, is_bystander: bool) -> None:
-        def watch(thread: threading.Thread, free_slot: Callable[[], None]) -> None:
+    def _watch_job(self, job: "LoopJob", thread: threading.Thread) -> None:
+        def watch() -> None:
             if job.shared.wait_until_responsive(CLEANUP_SECONDS + 1):
                 self._count_after_cleanup(thread)
             elif not self._session.is_stopping:
                 self._count_abandoned(thread)
             free_slot()
 
-        message, task = job.message, job.task
-        if message._loop_job is not job or (thread := self._threads.pop(message, None)) is None:  # it has just ended
-            return
-        if is_bystander or task is None:
-            self._session.abandon(message, RELEASE)
-        else:
-            self._report_hang(message, _stacks.of_coroutine(task.get_coro()) or [])
-        job.cancel()
         free_slot = self._session.hold_slot()  # a blocked loop could not start another job
-        threading.Thread(target=watch, args=(thread, free_slot), name="nixie-cleanup", daemon=True).start()
-        self._start_thread(thread.name)
+        threading.Thread(target=watch, name="nixie-cleanup", daemon=True).start()
 
     def _cancel_jobs(self) -> None:
         """After the grace period, gives them the same time to clean up as the tasks on the worker's loop."""
         deadline, threads = time.monotonic() + CLEANUP_SECONDS, []
         for message, thread in self._threads.copy().items():
             if (job := message._loop_job) is not None:
-                job.cancel()
+                if not message._lease.is_cancelled:
+                    job.cancel()
                 threads.append(thread)
         for thread in threads:
             thread.join(max(0, deadline - time.monotonic()))
@@ -301,7 +322,7 @@ class Runner:
                 self._session.drop(error, message)
 
     async def _await(self, message: Message, awaitable: Any) -> Outcome:
-        if message._lease.has_ended or (awaitable is None and self._session.is_stopping):
+        if message._lease.is_revoked or (awaitable is None and self._session.is_stopping):
             discard(awaitable)
             return RELEASE
         outcome = RELEASE
@@ -310,7 +331,7 @@ class Runner:
             if awaitable is not None or self._session.begin(message):
                 outcome = self._success(message, await complete(self._handler(message) if awaitable is None else awaitable))
         except BaseException as error:
-            if not message._lease.has_ended:
+            if not message._lease.is_revoked:
                 if is_cancelled := isinstance(error, asyncio.CancelledError):
                     await asyncio.sleep(0)  # if all tasks were cancelled, this lets `run_async` begin the shutdown first
                 if not (is_cancelled and self._session.is_stopping):

@@ -1,7 +1,7 @@
 """The network side of a running worker: claims, lease extensions and settlements.
 
 1. Each of the `concurrency` slots is free, reserved for a claim in flight, or holds one message from its claim until its handler has
-   returned or timed out, and its outcome is sent. A claimed message can therefore start at once.
+   returned or been abandoned, and its outcome is sent. A claimed message can therefore start at once.
 2. The poller thread long-polls for the free slots. The settler thread sends outcomes and extensions in batches, and claims for the slots
    that they free in the same request. It never long-polls, so an idle slot delays no outcome.
 3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim in
@@ -12,6 +12,8 @@
    which they release.
 7. A handler is called only after `begin`. The release of any other message is `unstarted`, so that its delivery counts against no limit.
 8. A success that is refused with its result is sent again without it.
+9. A cancellation fixes the outcome, which is sent when the handler ends or is abandoned. Only the success of a handler that was never told
+   to stop replaces a release.
 """
 import contextlib
 import itertools
@@ -55,6 +57,11 @@ class Item(NamedTuple):
     exception: BaseException | None = None
 
 
+class Cancellation(NamedTuple):
+    outcome: Outcome
+    on_abandon: Callable[[], None] | None
+
+
 def make_item(message: Message, fields: dict[str, Any]) -> Item:
     lease = message._lease
     if fields is SUCCEED:  # several times faster than encoding a dict
@@ -96,25 +103,27 @@ class Session:
         self._slots = concurrency
         self._free = concurrency  # `hold_slot`, `_retire_slots`, `_start_reclaimer` and rule 8 can make it negative
         self._running: set[Message] = set()
+        self._cancellations: dict[Message, Cancellation] = {}
         self._outcomes: list[Item] = []
         self._is_polling = True
         self._reclaimers = 0
         self._is_stop_announced = False
-        self._stopped_at = self._abandon_at = math.inf
+        self._stopped_at = self._grace_ends_at = math.inf
         self._lease_seconds = math.inf  # of the latest claim
-        self._next_deadline = math.inf  # no running message times out earlier
+        self._next_deadline = math.inf  # no running message times out or is abandoned earlier
         self._batch_bytes = BATCH_BYTES
         self._batch_items = BATCH_MAX  # halved when a proxy refuses a body, and doubled after each reply
         self._refusals = 0  # by a proxy, in a row
-        self.is_stopping = self.has_abandoned = False
+        self.is_stopping = self.has_cancelled = False
         self.error: BaseException | None = None
 
-    def run(self, dispatch: Callable[[list[Message]], None], time_out: Callable[[Message], None]) -> None:
+    def run(self, dispatch: Callable[[list[Message]], None], time_out: Callable[[Message], None], release: Callable[[Message], None]) -> None:
         """Returns after the shutdown.
 
-        `dispatch` must lead to a `finish` per message, and `time_out` must `abandon` it or add overtime. Neither may block.
+        `dispatch` must lead to a `finish` per message, `time_out` must `cancel` it or add overtime, and `release` must `cancel` it after
+        the grace period. None may block.
         """
-        self._dispatch, self._time_out = dispatch, time_out
+        self._dispatch, self._time_out, self._release = dispatch, time_out, release
         try:
             threading.Thread(target=self._run_poller, name="nixie-poller", daemon=True).start()
             self._settle_until_done()
@@ -127,7 +136,7 @@ class Session:
     def begin(self, message: Message) -> bool:
         """Returns False if the handler must not be called any more, or its coroutine not be awaited."""
         with self._lock:
-            may_run = message in self._running and not message._lease.has_ended and (message._has_started or not self.is_stopping)
+            may_run = message in self._running and not message._lease.is_revoked and (message._has_started or not self.is_stopping)
             message._has_started |= may_run
             return may_run
 
@@ -136,6 +145,10 @@ class Session:
         with self._lock:
             if message not in self._running:  # abandoned
                 return
+            if (cancellation := self._cancellations.pop(message, None)) is not None:
+                is_complete = outcome["action"] == "succeed" and not message._was_told_to_stop
+                if not (is_complete and cancellation.outcome is RELEASE):
+                    item = make_item(message, cancellation.outcome)
             self._running.remove(message)
             if message._lease.has_ended:
                 self._add_free(1)
@@ -146,14 +159,14 @@ class Session:
             if self.limits.finish_job():
                 self.stop()
 
-    def stop(self, *, abandon: bool = False) -> None:
+    def stop(self, *, end_grace: bool = False) -> None:
         with self._lock:
             if not self.is_stopping:
                 self.is_stopping = True
                 self._stopped_at = time.monotonic()
-                self._abandon_at = self._stopped_at + self._grace_seconds
-            if abandon:
-                self._abandon_at = 0
+                self._grace_ends_at = self._stopped_at + self._grace_seconds
+            if end_grace:
+                self._grace_ends_at = 0
             self._wake_poller.notify()
             self._wake_reclaimers.notify_all()
             self._wake_settler.notify()
@@ -182,16 +195,26 @@ class Session:
         add(-1)
         return lambda: add(1)
 
-    def abandon(self, message: Message, outcome: Outcome) -> None:
-        """Settles a message whose handler has not returned. The caller holds the lock, so the handler cannot begin meanwhile."""
-        self.has_abandoned = True
+    def cancel(self, message: Message, outcome: Outcome, wait_seconds: float, on_abandon: Callable[[], None] | None = None) -> None:
+        """Applies rule 9. The caller holds the lock, so the handler cannot begin meanwhile."""
+        self.has_cancelled = True
+        self._cancellations[message] = Cancellation(outcome, on_abandon)
+        message._lease.cancel(wait_seconds if message._has_started else 0)
+        self._next_deadline = min(self._next_deadline, message._lease.deadline)
+        self._wake_settler.notify()
+
+    def if_cancellable(self, message: Message, action: Callable[[Message], None]) -> None:
+        with self._lock:
+            if message in self._running and not message._lease.is_cancelled:
+                action(message)
+
+    def _abandon(self, message: Message) -> None:
+        """Settles a message whose cancelled handler has not returned."""
+        outcome, on_abandon = self._cancellations[message]
         self.finish(message, outcome)
         message._lease.has_ended = True
-
-    def if_running(self, message: Message, action: Callable[[Message], None]) -> None:
-        with self._lock:
-            if message in self._running:
-                action(message)
+        if on_abandon is not None:
+            on_abandon()
 
     def _add_free(self, count: int) -> None:
         self._free += count
@@ -345,7 +368,7 @@ class Session:
                 delay = self._retry_delay(backoff, "settle", error)
                 with self._lock:
                     self._outcomes[:0] = outcomes
-                    is_late = backoff.is_exhausted() or (time.monotonic() >= self._abandon_at and backoff.rounds() > 0)
+                    is_late = backoff.is_exhausted() or (time.monotonic() >= self._grace_ends_at and backoff.rounds() > 0)
                     gives_up = self.is_stopping and not self._running and is_late
                 if gives_up:
                     self._log_unconfirmed(self._outcomes, str(error))
@@ -370,7 +393,7 @@ class Session:
     def _settle_timeout(self, backoff: Backoff) -> float:
         """Leaves time for another node within the lease. If all nodes are slow, it grows with each round."""
         within_lease = max(1, self._lease_seconds / 3) * (1 + backoff.rounds())
-        return min(self._transport.timeout, within_lease, max(RELEASE_SECONDS, self._abandon_at - time.monotonic()))
+        return min(self._transport.timeout, within_lease, max(RELEASE_SECONDS, self._grace_ends_at - time.monotonic()))
 
     def _handle_refusal(self, outcomes: list[Item], extensions: list[Item], error: NixieError, timeout: float) -> bool:
         """Puts back the outcomes that a proxy has refused. Returns False instead in an outage, or if the request cannot be reduced."""
@@ -423,10 +446,11 @@ class Session:
                 for message in self._running:
                     message._lease.extend_at = now  # if the process is killed, these leases then expire without a failure
             # The last poll would claim a released message again.
-            abandon_at = max(self._abandon_at, self._stopped_at + POLL_SECONDS + 1) if self._is_polling else self._abandon_at
-            if now >= abandon_at:
-                for message in list(self._running):
-                    self.abandon(message, RELEASE)
+            cancel_at = max(self._grace_ends_at, self._stopped_at + POLL_SECONDS + 1) if self._is_polling else self._grace_ends_at
+            if now >= cancel_at:
+                for message in self._running:
+                    self.if_cancellable(message, self._release)
+                cancel_at = math.inf
             if now >= self._next_deadline:
                 self._time_out_overdue(now)
             if self._outcomes:
@@ -437,12 +461,15 @@ class Session:
             due = min((message._lease.extend_at for message in self._running if not message._lease.has_ended), default=math.inf)
             if due <= now:
                 return True
-            due = min(due, abandon_at, self._next_deadline) if self._running else math.inf
+            due = min(due, cancel_at, self._next_deadline) if self._running else math.inf
             self._wake_settler.wait(None if due == math.inf else due - now)
 
     def _time_out_overdue(self, now: float) -> None:
         for message in [message for message in self._running if message._lease.deadline <= now]:
-            self._time_out(message)
+            if message._lease.is_cancelled:
+                self._abandon(message)
+            else:
+                self._time_out(message)
         self._next_deadline = min((message._lease.deadline for message in self._running), default=math.inf)
 
     def _take_batch(self) -> tuple[list[Item], list[Item]]:

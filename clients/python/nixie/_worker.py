@@ -39,8 +39,8 @@ class Worker:
 
     The message succeeds if the handler returns, and the attempt fails if it raises. PermanentError and the types in `permanent`
     dead-letter the message at once. The lease, by default the queue's, is extended while the handler runs, up to the queue's
-    `max_attempt_seconds`. A shutdown waits for running handlers for `grace_seconds`, by default without a limit, and then releases their
-    messages.
+    `max_attempt_seconds`. A shutdown waits for running handlers for `grace_seconds`, by default without a limit, and then cancels them.
+    Their messages return to the queue when they end, or after two more seconds.
 
     `middleware(message, handler)` runs instead of the handler, and calls it. It must be async if the handler is.
 
@@ -111,14 +111,14 @@ class Worker:
         if self._is_stuck:
             _signals.terminate(number)
         self._signal = number
-        self._session.stop(abandon=self._session.is_stopping)
+        self._session.stop(end_grace=self._session.is_stopping)
 
     def _watch_shutdown(self) -> None:
         """An abandoned handler that blocks the loop or its executor keeps asyncio.run from returning.
 
         A signal then ends the process, and so does a declared limit.
         """
-        if self._session.has_abandoned and not self._returned.wait(STUCK_SECONDS):
+        if self._session.has_cancelled and not self._returned.wait(STUCK_SECONDS):
             logging.getLogger("nixie").error("an abandoned handler blocks the shutdown")
             self._is_stuck = True
             if self._signal is not None:
@@ -146,7 +146,7 @@ class Worker:
             except asyncio.CancelledError as error:
                 cancellation = error
                 # An earlier signal does not count, because the application may be cancelling in response to it.
-                self._session.stop(abandon=self._is_stop_requested)
+                self._session.stop(end_grace=self._is_stop_requested)
                 self._is_stop_requested = True
         await self._runner.cancel_tasks()
         if cancellation is not None:
@@ -163,7 +163,7 @@ class Worker:
                 yield
             finally:
                 self._returned.set()
-                if self._session.has_abandoned and self._session.limits.is_declared:
+                if self._session.has_cancelled and self._session.limits.is_declared:
                     _exit.limit_wait_for_threads(int(self._session.error is not None))
         if self._session.error is not None:
             raise self._session.error
@@ -179,6 +179,6 @@ async def run_together(workers: list[Worker]) -> None:
     for worker in workers:
         worker.stop()
     await asyncio.wait(runs)
-    if any(worker._session.has_abandoned for worker in workers):
+    if any(worker._session.has_cancelled for worker in workers):
         _exit.limit_wait_for_threads(int(any(worker._session.error is not None for worker in workers)))
     await asyncio.gather(*runs)

@@ -22,6 +22,8 @@ import { listen } from './signals.js';
 
 const CLAIM_MAX = 1000;
 const RELEASE_TIMEOUT_MS = 2_000;
+const CANCEL_WAIT_MS = 2_000; // for a cancelled handler to end
+const TIME_LIMIT_WAIT_MS = 1_000; // ends that wait after the time limit, within the server's grace of 2 seconds
 const WARNING_INTERVAL_MS = 30_000;
 const WARNINGS_MAX = 8; // different ones in that interval
 const DUPLICATE_SIGNAL_MS = 500; // under `npm start`, one Ctrl-C arrives twice
@@ -37,7 +39,10 @@ export interface WorkerOptions extends ProcessOptions {
   concurrency?: number | undefined;
   /** The longest time after a crash until a message is delivered again. It does not limit a handler. Default: the queue's policy. */
   leaseSeconds?: number | undefined;
-  /** How long a shutdown waits for running handlers before it returns their messages to the queue. Default: no limit. */
+  /**
+   * How long a shutdown waits for running handlers before it aborts their signals. Their messages return to the queue when they end, or
+   * after two more seconds. Default: no limit.
+   */
   graceSeconds?: number | undefined;
   /** Error classes that count as a PermanentError. */
   permanent?: readonly ErrorClass[] | undefined;
@@ -64,13 +69,20 @@ const UNSTARTED: Outcome = { action: 'release', unstarted: true };
 /** The queue's `max_attempt_seconds`, which can change while a handler runs. */
 class TimeLimit {
   readonly #startedAt = performance.now();
+  #seconds = Infinity;
   #timer: NodeJS.Timeout | undefined;
   onExceeded: ((seconds: number) => void) | undefined;
 
+  /** Negative once the limit is exceeded. */
+  get remainingMs(): number {
+    return this.#startedAt + this.#seconds * 1000 - performance.now();
+  }
+
   set(seconds: number | undefined): void {
     clearTimeout(this.#timer);
+    this.#seconds = seconds ?? Infinity;
     if (seconds === undefined || !this.onExceeded) return;
-    const remaining = Math.max(0, seconds - (performance.now() - this.#startedAt) / 1000);
+    const remaining = Math.max(0, this.remainingMs / 1000);
     this.#timer = setTimeout(this.onExceeded, milliseconds('max_attempt_seconds', remaining), seconds);
   }
 
@@ -291,29 +303,40 @@ class Worker {
     }
   }
 
-  /** Runs the handler until it ends, or abandons it at the end of the time limit or the grace period. */
+  /**
+   * Runs the handler until it ends. The end of the time limit or the grace period cancels it and fixes the outcome, and it is then
+   * abandoned after a short wait.
+   */
   async #handle(claimed: Claimed, timeLimit: TimeLimit, cancelled: AbortController): Promise<Outcome> {
-    let abandon = (): void => undefined;
+    let onGraceEnded = (): void => undefined;
+    let fixedOutcome: Outcome | undefined;
+    let abandonTimer: NodeJS.Timeout | undefined;
     try {
       return await new Promise<Outcome>((resolve, reject) => {
-        abandon = () => {
-          cancelled.abort(new Error('the worker is shutting down'));
-          resolve({ action: 'release' });
+        const cancel = (reason: string, outcome: Outcome): void => {
+          if (fixedOutcome) return;
+          fixedOutcome = outcome;
+          timeLimit.end();
+          abandonTimer = setTimeout(resolve, Math.max(0, Math.min(CANCEL_WAIT_MS, timeLimit.remainingMs + TIME_LIMIT_WAIT_MS)), outcome);
+          cancelled.abort(new Error(reason));
         };
-        this.#graceEnded.listeners.add(abandon);
+        onGraceEnded = () => {
+          cancel('the worker is shutting down', { action: 'release' });
+        };
+        this.#graceEnded.listeners.add(onGraceEnded);
         timeLimit.onExceeded = (seconds) => {
           const error = `the attempt exceeded the time limit of ${String(seconds)} s`;
           this.#warn(`message ${String(claimed.id)} failed: ${error}`);
-          cancelled.abort(new Error(error));
-          resolve({ action: 'fail', error_class: 'attempt_timeout', error, thrown: new Error(error) });
+          cancel(error, { action: 'fail', error_class: 'attempt_timeout', error, thrown: new Error(error) });
         };
         timeLimit.set(claimed.max_attempt_seconds);
         const handler = this.#handler; // as a method, its frame would be named after this class
         Promise.resolve(handler(messageOf(this.queue, claimed, cancelled.signal))).then((returned) => {
-          resolve(this.#success(claimed, returned));
+          resolve(fixedOutcome ?? this.#success(claimed, returned));
         }, reject);
       });
     } catch (error) {
+      if (fixedOutcome) return fixedOutcome;
       if (isPostpone(error)) return { action: 'release', delay_seconds: error.delaySeconds };
       // An error that follows the cancellation is not the message's fault.
       if (cancelled.signal.aborted) return { action: 'release' };
@@ -322,7 +345,8 @@ class Worker {
       return { action: 'fail', ...failure, permanent: isPermanent(error, this.#permanent), thrown: error };
     } finally {
       timeLimit.end();
-      this.#graceEnded.listeners.delete(abandon);
+      clearTimeout(abandonTimer);
+      this.#graceEnded.listeners.delete(onGraceEnded);
     }
   }
 

@@ -71,6 +71,15 @@ async def waits():
     await wait_for_reply()
 
 
+@task
+async def rolls_back():
+    try:
+        await wait_for_reply()
+    finally:
+        await asyncio.sleep(0.2)
+        say("rolled back")
+
+
 def wait_for_lock():
     say("waiting")
     threading.Event().wait()
@@ -215,6 +224,14 @@ def test_the_time_limit_cancels_an_async_task_which_then_is_not_abandoned(projec
         project.wait(worker, succeeded=1, dead=1)
         worker.until(lambda: "cancelled" in said(worker), lambda: said(worker))
     assert python_library.causes(project.queue) == [("attempt_timeout", "the attempt exceeded the time limit of 2 s", "wait_for_reply (tasks.py)")]
+
+
+def test_the_next_task_follows_the_rollback_of_a_cancelled_one(project):
+    project.queue.put(max_retries=1, max_attempt_seconds=2)
+    send(project.queue, "rolls_back", "behind_a_decorator")
+    with project.worker("python manage.py nixie_worker") as worker:
+        project.wait(worker, succeeded=1, dead=1)
+    assert said(worker) == ["waiting", "cancelled", "rolled back", "behind a decorator"]
 
 
 def test_the_grace_period_cancels_async_tasks_and_ends_the_process(project):

@@ -239,6 +239,67 @@ def test_the_end_of_the_grace_period_cancels_and_releases(work, queue):
     assert (events, queue.read(id)["status"], queue.read(id)["retry_count"]) == (["started", "cancelled"], "pending", 0)
 
 
+def with_rollback(style, rollback):
+    """The handler waits for its cancellation, awaits `rollback()`, and returns."""
+    async def handle(_message):
+        try:
+            started.set()
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            await rollback()
+
+    started = threading.Event()
+    return handle if style == "coroutine" else lambda message: handle(message), started
+
+
+@pytest.mark.parametrize("style", ["coroutine", "wrapped coroutine"])
+@pytest.mark.parametrize("limit, status", [(2, "dead"), (None, "pending")], ids=["time limit", "grace period"])
+def test_a_cancelled_coroutine_keeps_its_message_during_the_rollback(work, queue, style, limit, status):
+    async def rollback():
+        await asyncio.sleep(0.2)
+        seen.append(queue.read(id)["status"])
+
+    queue.put(max_retries=1, max_attempt_seconds=limit)
+    seen, id, (handler, started) = [], queue.enqueue()["id"], with_rollback(style, rollback)
+    worker = work(handler, grace_seconds=None if limit else 0)
+    assert started.wait(120)
+    worker.stop()
+    worker.done.result(120)
+    assert (seen, queue.read(id)["status"]) == (["processing"], status)
+
+
+def test_a_rollback_that_outlasts_the_wait_is_not_cancelled_again(nixie, work, queue, monkeypatch):
+    async def rollback():
+        while queue.read(id)["status"] == "processing":
+            await asyncio.sleep(0.02)
+        await asyncio.sleep(0.5)
+        seen.append("rolled back")
+
+    monkeypatch.setattr(nixie._runner, "CLEANUP_SECONDS", 120)
+    seen, id, (handler, started) = [], queue.enqueue()["id"], with_rollback("coroutine", rollback)
+    worker = work(handler, grace_seconds=0)
+    assert started.wait(120)
+    worker.stop()
+    worker.done.result(120)
+    assert seen == ["rolled back"]
+
+
+@pytest.mark.parametrize("limit, status", [(2, "dead"), (None, "succeeded")], ids=["time limit", "grace period"])
+def test_a_function_that_never_saw_its_cancellation_succeeds_unless_it_timed_out(nixie, work, queue, monkeypatch, limit, status):
+    def handle(message):
+        started.set()
+        eventually(lambda: message._lease.is_cancelled, 120)
+
+    monkeypatch.setattr(nixie._runner, "CANCEL_WAIT_SECONDS", 120)
+    queue.put(max_retries=1, max_attempt_seconds=limit)
+    started, id = threading.Event(), queue.enqueue()["id"]
+    worker = work(handle, grace_seconds=None if limit else 0)
+    assert started.wait(120)
+    worker.stop()
+    worker.done.result(120)
+    assert queue.read(id)["status"] == status
+
+
 def test_a_forced_shutdown_does_not_claim_the_released_message_again(nixie, work, queue, proxy, gate, monkeypatch):
     def poll_after_the_next_settlement(path, forward):
         if path.endswith("/claim") and len(proxy.requests) > 1:

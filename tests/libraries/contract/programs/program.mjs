@@ -31,7 +31,7 @@ async function handle(message) {
   const { id, queue, attempt, key = null, headers } = message;
   const bytes = Buffer.from(message.bytes());
   emit({ event: 'start', id, queue, attempt, key, headers, hex: bytes.toString('hex') });
-  const [job, argument] = bytes.toString().split(' ');
+  const [job, argument, last] = bytes.toString().split(' ');
   if (job === 'fail') throw charge();
   if (job === 'huge') throw charge('é'.repeat(4_500_000));
   if (job === 'permanent') throw new nixie.PermanentError('', { cause: charge() });
@@ -51,7 +51,14 @@ async function handle(message) {
     emit({ event: 'cancelled', id });
     throw message.signal.reason;
   }
-  if (job === 'return') return resultFor(argument, bytes.toString().split(' ')[2]);
+  if (job === 'rollback') {
+    await once(message.signal, 'abort');
+    emit({ event: 'cancelled', id });
+    await sleep(argument * 1000);
+    emit({ event: 'end', id });
+    if (last === 'fail') throw charge();
+  }
+  if (job === 'return') return resultFor(argument, last);
 }
 
 function resultFor(kind, argument) {

@@ -57,6 +57,14 @@ def handle(message):
                 time.sleep(0.02)
             emit(event="cancelled", id=message.id)
             raise InterruptedError
+        case ["rollback", seconds, ending]:
+            while not message.lease_lost:
+                time.sleep(0.02)
+            emit(event="cancelled", id=message.id)
+            time.sleep(float(seconds))
+            emit(event="end", id=message.id)
+            if ending == "fail":
+                charge()
 
 
 def trace(message, handler):

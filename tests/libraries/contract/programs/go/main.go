@@ -82,6 +82,16 @@ func handle(ctx context.Context, m *nixie.Message) error {
 		<-ctx.Done()
 		emit(object{"event": "cancelled", "id": m.ID, "cause": context.Cause(ctx).Error()})
 		return ctx.Err()
+	case "rollback":
+		<-ctx.Done()
+		emit(object{"event": "cancelled", "id": m.ID})
+		length, ending, _ := strings.Cut(argument, " ")
+		duration, _ := time.ParseDuration(length + "s")
+		time.Sleep(duration)
+		emit(object{"event": "end", "id": m.ID})
+		if ending == "fail" {
+			return charge("card declined")
+		}
 	case "go":
 		return misbehave(argument, m)
 	}

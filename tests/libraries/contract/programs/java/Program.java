@@ -83,6 +83,18 @@ public final class Program {
                     emit(JSON.createObjectNode().put("event", "cancelled").put("id", m.id()));
                 }
             }
+            case "rollback" -> {
+                try {
+                    Thread.sleep(Long.MAX_VALUE);
+                } catch (InterruptedException e) {
+                    emit(JSON.createObjectNode().put("event", "cancelled").put("id", m.id()));
+                }
+                Thread.sleep(seconds(JSON.readTree(words[1])).toMillis());
+                emit(JSON.createObjectNode().put("event", "end").put("id", m.id()));
+                if (words[2].equals("fail")) {
+                    throw charge("card declined");
+                }
+            }
             case "java" -> misbehave(words[1], m);
             default -> Thread.sleep(0); // throws if an interruption has leaked from another message
         }

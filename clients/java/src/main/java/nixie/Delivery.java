@@ -13,6 +13,8 @@ import java.util.concurrent.TimeoutException;
 /** One message from its claim to its outcome. Times are those of {@link System#nanoTime}, so the worker's clock does not matter. */
 final class Delivery {
     private static final long EXIT_CHECK_NANOS = SECONDS.toNanos(1);
+    private static final long CANCEL_WAIT_NANOS = SECONDS.toNanos(2); // for an interrupted handler to return
+    private static final long TIME_LIMIT_WAIT_SECONDS = 1; // ends that wait after the time limit, within the server's grace of 2 seconds
 
     final long id;
     final Duration lease;
@@ -28,6 +30,8 @@ final class Delivery {
     private long renewedAt = claimedAt;
     private long extendAt;
     private long exitCheckedAt = claimedAt;
+    private ObjectNode fixedOutcome; // replaces the handler's own
+    private long abandonAt; // applies with a fixed outcome
     private boolean mayExtend = true; // false while an extension is in flight, and once the server has refused one
     private boolean isStopAnnounced;
     private boolean isCancelled;
@@ -156,7 +160,7 @@ final class Delivery {
 
     private void finish(ObjectNode outcome) {
         if (!hasOutcome) {
-            session.settler.add(this, outcome); // first, because it can fail
+            session.settler.add(this, fixedOutcome != null ? fixedOutcome : outcome); // first, because it can fail
             hasOutcome = true;
         }
         session.running.remove(this);
@@ -169,7 +173,30 @@ final class Delivery {
         isCancelled = true;
     }
 
-    /** Returns the message to the queue without waiting for its handler. */
+    /** Interrupts the handler, and fixes the outcome. That is sent when the handler returns, or at {@code abandonAt}. */
+    private void cancelWith(ObjectNode outcome) {
+        long now = System.nanoTime();
+        long wait = CANCEL_WAIT_NANOS;
+        if (limitSeconds > 0) {
+            wait = Math.min(wait, SECONDS.toNanos(limitSeconds + TIME_LIMIT_WAIT_SECONDS) - (now - claimedAt));
+        }
+        fixedOutcome = outcome;
+        abandonAt = now + wait;
+        cancel();
+    }
+
+    /** Replaces {@link #checkDeadlines} after the grace period. */
+    synchronized void checkAfterGrace() {
+        if (thread == null) {
+            abandon();
+        } else if (fixedOutcome == null) {
+            cancelWith(release());
+        } else {
+            checkDeadlines();
+        }
+    }
+
+    /** Returns the message to the queue, or sends its fixed outcome, without waiting for its handler. */
     synchronized void abandon() {
         finish(release());
         cancel();
@@ -183,14 +210,22 @@ final class Delivery {
             finish(release());
             return;
         }
-        if (limitSeconds > 0 && now - claimedAt >= SECONDS.toNanos(limitSeconds)) {
+        if (fixedOutcome == null && limitSeconds > 0 && now - claimedAt >= SECONDS.toNanos(limitSeconds)) {
             timeOut();
+            return;
+        }
+        if (fixedOutcome != null && now - abandonAt >= 0) {
+            if (!isHung && fixedOutcome.get("action").asText().equals("fail")) {
+                isHung = true;
+                session.addHung(1);
+            }
+            abandon();
             return;
         }
         if (now - renewedAt >= lease.toNanos()) {
             loseLease("no extension was confirmed in time");
         }
-        if (isStopping && thread != null && now - exitCheckedAt >= EXIT_CHECK_NANOS) {
+        if (isStopping && thread != null && fixedOutcome == null && now - exitCheckedAt >= EXIT_CHECK_NANOS) {
             exitCheckedAt = now;
             failIfExiting();
         }
@@ -208,11 +243,7 @@ final class Delivery {
             return;
         }
         String error = "the attempt exceeded the time limit of " + limitSeconds + " s";
-        ObjectNode outcome = failureAt(thread.getStackTrace(), "attempt_timeout", new TimeoutException(error));
-        isHung = true;
-        session.addHung(1);
-        finish(outcome);
-        cancel();
+        cancelWith(failureAt(thread.getStackTrace(), "attempt_timeout", new TimeoutException(error)));
     }
 
     /** System.exit never returns, and waits for the shutdown hook that waits for this handler. */

@@ -388,6 +388,6 @@ final class Session {
         }
         // The last poll would claim a released message again.
         boolean mayRelease = !isPolling || NANOSECONDS.toSeconds(System.nanoTime() - stoppedAt) > POLL.toSeconds();
-        running.forEach(remainingGrace().isNegative() && mayRelease ? Delivery::abandon : Delivery::checkDeadlines);
+        running.forEach(remainingGrace().isNegative() && mayRelease ? Delivery::checkAfterGrace : Delivery::checkDeadlines);
     }
 }

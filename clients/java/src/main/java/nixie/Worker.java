@@ -84,8 +84,8 @@ public final class Worker implements AutoCloseable {
     }
 
     /**
-     * Stops claiming and waits for the running handlers. The end of the grace period, or an interruption of this thread, returns their
-     * messages to the queue. Called by a handler, it does not wait.
+     * Stops claiming and waits for the running handlers. An interruption of this thread ends the {@linkplain Builder#grace grace period}.
+     * Called by a handler, it does not wait.
      */
     @Override
     public void close() {
@@ -141,7 +141,10 @@ public final class Worker implements AutoCloseable {
             return this;
         }
 
-        /** How long a shutdown waits for running handlers before it returns their messages to the queue. The default is no limit. */
+        /**
+         * How long a shutdown waits for running handlers before it interrupts them. Their messages return to the queue when they end, or
+         * after two more seconds. The default is no limit.
+         */
         public Builder grace(Duration grace) {
             this.grace = Arguments.notNegative("grace", grace);
             return this;
