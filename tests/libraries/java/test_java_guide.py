@@ -34,6 +34,33 @@ public class Producer {
     }
 }
 """
+FUTURES = """import java.util.concurrent.CompletableFuture;
+import nixie.*;
+
+public class Futures {
+    CompletableFuture<Void> sendAsync(String text) {
+        return CompletableFuture.runAsync(() -> Integer.parseInt(text));
+    }
+
+    public static void main(String[] args) {
+        NixieClient client = NixieClient.create();
+        Futures mailer = new Futures();
+        %s
+        worker.run();
+    }
+}
+"""
+# @SpringBootTest also runs the application without calling its main method.
+SPRING_TEST = """package shop;
+
+public class ApplicationTest {
+    public static void main(String[] args) {
+        try (var context = org.springframework.boot.SpringApplication.run(Application.class)) {
+            System.out.println("worker running: " + context.getBean(nixie.Worker.class).isRunning());
+        }
+    }
+}
+"""
 
 
 def maven_settings(repository):
@@ -91,6 +118,17 @@ def test_the_guide(jars, version, orders, tmp_path, way):
     assert (queue.read(invalid)["reason"], queue.read(invalid)["death"]["worker_version"]) == ("permanent", "1.4.2")
 
 
+def test_the_future_of_a_handler_decides_the_outcome(jars, orders, tmp_path):
+    java = compile_files({"Futures.java": FUTURES % guides.samples("java.md#asynchronous-work", "java")[0]}, f"{jars['clone']}/*", tmp_path)
+    server = orders()
+    queue = server.client.queue("emails")
+    queue.put(max_retries=1)
+    queue.batch([{"payload": "invalid"}, {"payload": "1"}])
+    with sdk.running([*java, "Futures"], tmp_path, {"NIXIE_SERVER": server.url}) as worker:
+        worker.until(lambda: queue.all()[-1]["status"] == "succeeded", queue.counts)
+    assert [(m["status"], m.get("error_class")) for m in queue.all()] == [("dead", "java.lang.NumberFormatException"), ("succeeded", None)]
+
+
 def test_a_payload_may_exceed_jacksons_default_limit(jars, orders, tmp_path):
     """It is not in the contract suite, because Debian's Jackson cannot raise that limit."""
     server = orders("--payload-max", "24M", "--body-max", "32M", "--segment-bytes", "64M")
@@ -140,6 +178,15 @@ def test_spring_boot_stops_its_workers_together(jars, orders, tmp_path):
         (tmp_path / "gate").touch()
         app.process.wait(120)
     assert [queue.counts()["succeeded"] for queue in queues] == [1, 1]
+
+
+def test_a_spring_boot_test_starts_no_worker(jars, refusing, tmp_path):
+    install(SPRING / "pom.xml", SPRING / "build", "mvn", "-q", "-B", COPY_DEPENDENCIES, "-DoutputDirectory=build")
+    files = {"shop/Application.java": guides.files("java.md", "java")["shop/Application.java"],
+             "shop/OrderService.java": (SPRING / "OrderService.java").read_text(), "shop/ApplicationTest.java": SPRING_TEST}
+    command = [*compile_files(files, f"{jars['clone']}/*:{SPRING}/build/*", tmp_path), "shop.ApplicationTest"]
+    with sdk.running(command, tmp_path, {"NIXIE_SERVER": refusing}) as app:
+        assert app.process.wait(120) == 0 and "worker running: false" in app.output.read_text()
 
 
 def test_spring_boot(jars, orders, tmp_path):
