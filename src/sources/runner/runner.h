@@ -46,6 +46,7 @@ struct runner {
     bool is_closing;             /* nothing new begins, and the parts close their handles */
     atomic_bool is_memory_tight; /* the reader keeps small buffers; also read by its thread */
     atomic_bool has_batch;       /* set by that thread; stays set until all batches are stored */
+    bool forgets_missing_queues; /* at the reader's next report */
     const struct reader_type *reader_type;
     void *reader;
     struct source_sender *sender;
@@ -59,6 +60,8 @@ struct runner {
     struct source_totals totals;
     struct source_progress progress;
     char registry_warning[SOURCE_TEXT_MAX];
+    char queue_error[SOURCE_TEXT_MAX]; /* of a dead-letter queue that was read before; or empty */
+    int64_t queue_error_since;
     bool is_connected, is_full;
     int64_t oldest_row_at; /* as in struct source_status */
     int64_t overdue_since; /* when the outbox's rows became overdue */

@@ -255,6 +255,10 @@ static struct source_status status_of(const struct sources *all, const struct so
             status.failing_since = r->sessions[i]->failing_since;
         }
     }
+    if (r->queue_error[0] != '\0' && status.error[0] == '\0' && !r->is_closing && !r->is_paused) {
+        status.error = r->queue_error;
+        status.failing_since = r->queue_error_since;
+    }
     if (status.is_overdue && status.error[0] == '\0') {
         status.error = r->overdue;
         status.failing_since = r->overdue_since;
@@ -294,6 +298,12 @@ void sources_share_credentials(const struct sources *all, struct source_definiti
     const struct source *s = find(all, span_str(d->name));
     if (s != NULL && span_equal(buf_span(&d->text), buf_span(&s->runner.definition->text)))
         source_auth_share(&d->config, &s->runner.definition->config);
+}
+
+void sources_forget_missing_queues(struct sources *all, struct span name) {
+    struct source *s = find(all, name);
+    if (s != NULL)
+        s->runner.forgets_missing_queues = s->runner.queue_error[0] != '\0';
 }
 
 struct source_requests *sources_requests(struct sources *all) {

@@ -70,5 +70,7 @@ bool sources_have_room(const struct sources *all, const struct connector *connec
                        char *ret_reason);
 /* Makes a definition use the credential providers of the running source, if that has the same definition. */
 void sources_share_credentials(const struct sources *all, struct source_definition *d);
+/* The source stops failing for the missing dead-letter queues that only a pattern has selected. */
+void sources_forget_missing_queues(struct sources *all, struct span name);
 /* Call after a source was stored or removed. */
 void sources_refresh(struct sources *all);
