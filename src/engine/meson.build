@@ -199,6 +199,7 @@ core_sources += files(
   'redrive/late_success.c',
   'redrive/letter_actions.c',
   'redrive/resend.c',
+  'redrive/sources/backlog.c',
   'redrive/sources/cohorts.c',
   'redrive/sources/duplicate_links.c',
   'redrive/sources/identities.c',

@@ -29,6 +29,7 @@ struct source_put {
     bool is_live;     /* a queue that has to be created is ordered by key */
     bool writes_back; /* letters that die from now on are written back */
     bool is_dry_run;  /* only checks */
+    enum source_backlog backlog;
 };
 /* Creates or replaces a source. Positions stay, also those of a removed one that filled the same queue from the same kind of
  * broker. ERR_TOO_LARGE at SOURCES_MAX, ERR_OLD_NODE,
@@ -47,6 +48,21 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
 enum err engine_source_withdraw(struct engine *e, int64_t now, struct span name,
                                 const struct act *act, uint64_t *ret_count) MUST_CHECK;
 
+/* -- dead-letter queues and their backlog (backlog.c) ------------------------------------------ */
+
+/* The dead-letter queues that the source has read, by name. The name is valid until the next write. */
+bool engine_source_queue_at(const struct engine *e, struct span name, size_t index,
+                            struct span *ret_queue);
+/* Without disk space, the next two do nothing, so call them whenever they apply. */
+/* Stores that the source has read the queue. Once it has caught up, every letter from there is a new failure, whatever its age. */
+void engine_source_note_queue(struct engine *e, struct span name, struct span queue,
+                              bool has_caught_up);
+/* Stores that the source has collected the backlog of all queues that exist now. */
+void engine_source_note_caught_up(struct engine *e, int64_t now, struct span name);
+/* ERR_OLD_NODE, ERR_DISK_FULL. */
+enum err engine_source_forget_queue(struct engine *e, struct span name,
+                                    struct span queue) MUST_CHECK;
+
 /* -- storing (intake.c) ------------------------------------------------------------------------ */
 
 #define OPERATOR_SKIP_CLASS "Skipped" /* the error class of a skip that names none */
@@ -57,6 +73,8 @@ struct source_item {
     struct span identity, sent_id;                       /* as in sources/connector.h */
     enum reason reason;                                  /* REASON_NONE: a message for workers */
     int64_t died_at, available_at;                       /* 0: unknown */
+    int64_t died_after;                                  /* as in sources/connector.h */
+    bool follows_backlog;                                /* likewise */
     int64_t ttl_ms;                                      /* 0: the queue's */
     uint8_t attempts;                                    /* 1..LIMIT_POLICY_RETRIES */
     bool is_identity_weak, is_redelivered, is_incomplete;
@@ -95,9 +113,6 @@ struct source_limits engine_source_limits(const struct engine *e);
 
 /* The new letters of all batches with `counts_letters` since the source was added. */
 uint64_t engine_source_collected(const struct engine *e, struct span name);
-/* Stores that the source has collected its initial backlog, so that every later letter is a new failure, whatever its age. Without
- * disk space it does nothing, so call it whenever the source has no backlog. */
-void engine_source_note_caught_up(struct engine *e, struct span name);
 /* How many more live records the queue takes, if it may hold `backlog` unfinished messages. */
 uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t backlog);
 /* True once the sent letters that the items may be compared with are cached. */

@@ -72,6 +72,9 @@ enum source_coverage {
     COVERAGE_AT_MAX, /* it has collected its `max` */
 };
 
+/* Where a changed definition may find letters that the previous one could not. */
+enum source_backlog { BACKLOG_NONE, BACKLOG_IN_NEW_QUEUES, BACKLOG_IN_ALL_QUEUES };
+
 /* Identifies one redrive of one letter. The creation time distinguishes the ids of different servers. */
 struct redrive_mark {
     uint64_t id; /* 0: none */

@@ -90,9 +90,12 @@ struct source_record {
     struct source_origin origin; /* start from SOURCE_ORIGIN_UNKNOWN */
 
     /* The rest is input only. Texts may have any length and encoding. */
-    bool is_dead;         /* false: a live record, for workers */
-    enum reason reason;   /* REASON_NONE: max_retries */
-    int64_t died_at;      /* 0: unknown */
+    bool is_dead;       /* false: a live record, for workers */
+    enum reason reason; /* REASON_NONE: max_retries */
+    int64_t died_at;    /* 0: unknown */
+    /* Without died_at: the latest time that the record has; 0: none. It dates only the letters of a backlog. */
+    int64_t died_after;
+    bool follows_backlog; /* it is known to have arrived after the reader first saw its queue */
     int64_t available_at; /* of a live record; 0: now */
     int64_t ttl_ms;       /* what is left of a live record's time to live; 0: it has none */
     struct span error_class, error, detail;
@@ -145,6 +148,13 @@ struct source_progress {
     bool is_stalled; /* records wait that cannot be read now, so no observation period ends */
     char warning[SOURCE_TEXT_MAX]; /* a current problem that does not stop the reader, or empty */
 };
+
+/* The dead-letter queues that a reader finds. */
+struct source_queues;
+/* `name` is as in origin.read_from, and may be repeated for each partition. `was_read`: the broker has let this reader read it.
+ * `error` is empty unless the queue is missing or forbidden now. A missing queue that matches `dead` may also be left out. */
+void source_queues_add(struct source_queues *list, struct span name, bool was_read,
+                       const char *error);
 
 enum source_outcome {
     SOURCE_RETRY, /* not attempted if `result` is empty; otherwise not confirmed. It is sent again */
@@ -267,6 +277,8 @@ struct connector {
     const char *name;       /* "kafka" */
     const char *schemes[4]; /* of its URLs, without "://" */
     const struct source_option *options;
+    /* The options that decide which records a dead-letter queue of a given name delivers. */
+    const char *scope_options[2];
     const char *auth_methods[5]; /* the values of the option `auth` (credentials/method.h) */
     /* Optional: the method of a source without that option, or NULL. */
     const char *(*default_auth)(const struct source_config *config);
@@ -301,8 +313,12 @@ struct connector {
                     struct source_batch *batch);
     /* Called in order, once a batch of this reader that has a receipt is durable. */
     bool (*acknowledge)(void *reader, struct span receipt);
-    void (*progress)(void *reader, struct source_progress *ret); /* about once a second */
+    void (*progress)(void *reader, struct source_progress *ret);   /* about once a second */
+    void (*list_queues)(void *reader, struct source_queues *list); /* after each progress() */
     void (*reader_close)(void *reader);
+    /* Optional: replaces source_names_match for the names that list_queues() reports. */
+    bool (*matches)(const struct source_config *config, struct source_names patterns,
+                    struct span name);
 
     void *(*writer_open)(struct source_context *context);
     /* One round of sending to one topic: makes as many concurrent or pipelined requests as keep each key in order, waits

@@ -231,6 +231,46 @@ int64_t source_observe_ms(const struct source_definition *d, int64_t job_observe
     return job_observe_ms > 0 ? job_observe_ms : d->config.observe_ms;
 }
 
+static bool is_same_text(const char *a, const char *b) {
+    return span_equal(span_str(a), span_str(b));
+}
+
+/* The URL without its scheme and user. */
+static const char *address_of(const char *url) {
+    const char *host = strstr(url, "://") + strlen("://");
+    const char *at = memrchr(host, '@', strcspn(host, "/"));
+    return at != NULL ? at + 1 : host;
+}
+
+static bool has_same_scope(const struct source_definition *old, const struct source_definition *d) {
+    const struct source_config *a = &old->config, *b = &d->config;
+    for (const char *const *option = d->connector->scope_options; *option != NULL; option++)
+        if (!is_same_text(source_option(a, *option), source_option(b, *option)))
+            return false;
+    return is_same_text(address_of(a->url), address_of(b->url)) && is_same_text(a->group, b->group);
+}
+
+static bool has_name(struct source_names names, const char *name) {
+    for (size_t i = 0; i < names.count; i++)
+        if (is_same_text(names.items[i], name))
+            return true;
+    return false;
+}
+
+enum source_backlog source_backlog_after_change(const struct source_definition *old,
+                                                const struct source_definition *d,
+                                                uint64_t collected) {
+    const struct source_config *a = &old->config, *b = &d->config;
+    const bool ends_copying = a->copies && !b->copies && d->connector->removes_records;
+    const bool was_at_max = a->collect_max > 0 && collected >= a->collect_max;
+    if (ends_copying || was_at_max || b->since < a->since || !has_same_scope(old, d))
+        return BACKLOG_IN_ALL_QUEUES;
+    for (size_t i = 0; i < b->dead.count; i++)
+        if (!has_name(a->dead, b->dead.items[i]))
+            return BACKLOG_IN_NEW_QUEUES;
+    return BACKLOG_NONE;
+}
+
 int64_t source_observation_ms(int64_t observe_ms, int64_t retry_ms) {
     return observe_ms > 0 ? observe_ms : 1000 * OBSERVE_SECONDS_DEFAULT + retry_ms;
 }

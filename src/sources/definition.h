@@ -21,6 +21,10 @@ struct source_definition *source_definition_new(struct span name, const struct j
                                                 struct field_errors *errors);
 void source_definition_free(struct source_definition *d); /* accepts NULL */
 
+enum source_backlog source_backlog_after_change(const struct source_definition *old,
+                                                const struct source_definition *d,
+                                                uint64_t collected /* for the old one's `max` */);
+
 /* The observation period for a destination whose own retries can take `retry_ms`. */
 int64_t source_observation_ms(int64_t observe_ms, int64_t retry_ms);
 /* The job's setting, or else the source's; 0 without either. */

@@ -77,6 +77,7 @@ sources_files = files(
   'pulsar/writer.c',
   'runner/batch.c',
   'runner/budget.c',
+  'runner/dead_queues.c',
   'runner/observer.c',
   'runner/outbox.c',
   'runner/outbox_catch_up.c',

@@ -15,6 +15,11 @@ def wait_for(condition):
     return result
 
 
+def await_catch_up(server, times=1):
+    """Only the log shows that a source has collected its backlog. The mark is removed between two catch-ups."""
+    wait_for(lambda: sum(file.read_bytes().count(b"caught_up") for file in server.data.glob("segment-*")) >= 2 * times - 1)
+
+
 def bytes_of(message, member):
     """The payload or the key; None if it is null."""
     if f"{member}_base64" in message:

@@ -249,7 +249,7 @@ struct broker_work {
     struct work work; /* first */
     struct source_request *request;
     struct source_definition *definition; /* to be stored */
-    bool is_dry_run, replaces;
+    bool is_dry_run, is_probed, replaces;
     struct act act;
     struct span queue; /* of a skip */
     char *texts;
@@ -353,14 +353,18 @@ static bool check_outbox_is_free(const struct engine *e, const struct source_def
 static bool store(struct broker_work *b) {
     struct service *s = b->work.api->service;
     const struct source_definition *d = b->definition;
-    const struct source_put put = {.name = span_str(d->name),
-                                   .definition = buf_span(&d->text),
-                                   .is_live = d->config.live.count > 0,
-                                   .writes_back = d->config.dlt != NULL,
-                                   .is_dry_run = b->is_dry_run};
+    struct source_put put = {.name = span_str(d->name),
+                             .definition = buf_span(&d->text),
+                             .is_live = d->config.live.count > 0,
+                             .writes_back = d->config.dlt != NULL,
+                             .is_dry_run = b->is_dry_run};
     struct source_definition *old = source_definition_load(s->engine, put.name);
     bool is_other_kind = old && old->connector != d->connector;
-    bool is_kept = old && !b->replaces && !span_equal(buf_span(&old->text), put.definition);
+    bool is_unchanged = old && span_equal(buf_span(&old->text), put.definition);
+    bool is_kept = old && !b->replaces && !is_unchanged;
+    if (old)
+        put.backlog =
+            source_backlog_after_change(old, d, engine_source_collected(s->engine, put.name));
     char shortage[SOURCE_TEXT_MAX];
     bool has_room = old || s->draining || sources_have_room(s->sources, d->connector, shortage);
     b->work.reply.status = old || b->is_dry_run ? 200 : 201;
@@ -382,6 +386,9 @@ static bool store(struct broker_work *b) {
         return false;
     }
     enum err e = engine_source_put(s->engine, service_now(s), &put, &b->act);
+    /* `nixie apply` repeats a definition without a connection test, and must not end a failure. */
+    if (e == OK && is_unchanged && b->replaces && b->is_probed && !b->is_dry_run)
+        sources_forget_missing_queues(s->sources, put.name);
     sources_refresh(s->sources);
     if (e == ERR_TOO_LARGE)
         reply_problem(&b->work.reply, 409, "too many sources", "the limit is %d", SOURCES_MAX);
@@ -473,6 +480,7 @@ void handle_source_put(struct call *c) {
     *b = (struct broker_work){.work = {.step = put_step, .release = release},
                               .definition = d,
                               .is_dry_run = is_dry_run,
+                              .is_probed = probes,
                               .replaces = replaces,
                               .texts = spans_keep(texts, 2)};
     b->act = (struct act){texts[0], texts[1]};

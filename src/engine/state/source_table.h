@@ -23,7 +23,8 @@ struct source_entry {
     struct json *definition; /* the parsed value of a definition */
     /* Not durable. */
     enum source_coverage coverage;
-    int64_t behind_at; /* when it last stored records while it was not current */
+    int64_t behind_at;    /* when it last stored records while it was not current */
+    int64_t caught_up_at; /* the latest time at which it had no backlog */
     struct late_return late[LATE_RETURN_TOPICS];
 };
 

@@ -141,3 +141,9 @@ void kafka_reader_progress(void *handle, struct source_progress *ret_progress) {
         if (r->subscriptions[kind] != NULL)
             kafka_subscription_progress(r->subscriptions[kind], ret_progress);
 }
+
+void kafka_reader_list_queues(void *handle, struct source_queues *list) {
+    const struct reader *r = handle;
+    if (r->subscriptions[DEAD] != NULL)
+        kafka_subscription_list_topics(r->subscriptions[DEAD], list);
+}

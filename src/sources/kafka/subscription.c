@@ -21,6 +21,7 @@ struct topic {
     rd_kafka_topic_t *handle;
     struct kafka_partition **partitions; /* by id */
     int32_t partition_count;
+    bool is_listed; /* in the latest metadata */
     bool may_exist; /* false once Kafka has reported that it is deleted */
 };
 
@@ -176,7 +177,7 @@ static void add_partition(struct kafka_subscription *s, struct topic *t) {
 
 static bool update_topic(struct kafka_subscription *s, const rd_kafka_metadata_topic_t *metadata) {
     struct topic *t = find_or_add_topic(s, metadata->topic);
-    t->may_exist = true;
+    t->may_exist = t->is_listed = true;
     while (t->partition_count < metadata->partition_cnt) {
         if (s->partition_count == PARTITIONS_MAX)
             return source_fail(s->consumer.client.context,
@@ -194,15 +195,8 @@ static bool update_topic(struct kafka_subscription *s, const rd_kafka_metadata_t
     return true;
 }
 
-static bool is_listed(const rd_kafka_metadata_t *metadata, const char *topic) {
-    for (int i = 0; i < metadata->topic_cnt; i++)
-        if (strcmp(metadata->topics[i].topic, topic) == 0)
-            return true;
-    return false;
-}
-
 /* The list of all topics omits those that the user may not describe. A request by name reveals the reason. */
-static bool find_denied_topic(struct kafka_subscription *s, const rd_kafka_metadata_t *all) {
+static bool find_denied_topic(struct kafka_subscription *s) {
     struct kafka_client *client = &s->consumer.client;
     const struct source_config *config = client->context->config;
     struct source_names names = s->use == KAFKA_TOPIC_DEAD ? config->dead : config->live;
@@ -212,7 +206,7 @@ static bool find_denied_topic(struct kafka_subscription *s, const rd_kafka_metad
             find_or_add_topic(s, names.items[i])->may_exist = true;
     for (struct topic *t = s->topics; t != NULL && s->denied_topic == NULL; t = t->next) {
         const char *name = rd_kafka_topic_name(t->handle);
-        if (!t->may_exist || is_listed(all, name))
+        if (!t->may_exist || t->is_listed)
             continue;
         const rd_kafka_metadata_t *metadata = kafka_client_metadata(client, t->handle);
         if (metadata == NULL)
@@ -234,12 +228,14 @@ static bool update_topics(struct kafka_subscription *s) {
             p->error = RD_KAFKA_RESP_ERR_NO_ERROR;
         p->is_available = false;
     }
+    for (struct topic *t = s->topics; t != NULL; t = t->next)
+        t->is_listed = false;
     bool ok = true;
     for (int i = 0; ok && i < metadata->topic_cnt; i++)
         if (kafka_topic_use_of(s->consumer.client.context->config, metadata->topics[i].topic) ==
             s->use)
             ok = update_topic(s, &metadata->topics[i]);
-    ok = ok && find_denied_topic(s, metadata);
+    ok = ok && find_denied_topic(s);
     rd_kafka_metadata_destroy(metadata);
     return ok;
 }
@@ -527,4 +523,17 @@ void kafka_subscription_progress(struct kafka_subscription *s, struct source_pro
     }
     progress->lost += s->consumer.lost;
     s->consumer.lost = 0;
+}
+
+void kafka_subscription_list_topics(const struct kafka_subscription *s,
+                                    struct source_queues *list) {
+    for (const struct topic *t = s->topics; t != NULL; t = t->next) {
+        for (int32_t i = 0; t->is_listed && i < t->partition_count; i++) {
+            const struct kafka_partition *p = t->partitions[i];
+            const bool is_denied = p->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+            source_queues_add(list, span_str(rd_kafka_topic_name(t->handle)),
+                              p->is_at_end || p->has_advanced,
+                              is_denied ? "the user lacks the Read permission" : "");
+        }
+    }
 }

@@ -28,3 +28,5 @@ void kafka_subscription_save(struct kafka_subscription *s, struct source_batch *
 void kafka_subscription_acknowledge(struct kafka_subscription *s, struct span receipt);
 /* Adds to `progress`. */
 void kafka_subscription_progress(struct kafka_subscription *s, struct source_progress *progress);
+/* Adds the topics that exist. */
+void kafka_subscription_list_topics(const struct kafka_subscription *s, struct source_queues *list);

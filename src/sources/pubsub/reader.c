@@ -35,6 +35,7 @@ struct pull {
     size_t limit;                 /* of messages per request, lowered after an unreadable reply */
     int64_t next_at;
     bool is_rejected; /* its latest request */
+    bool was_read;
 };
 
 /* A subscription that has dead-lettered a message. */
@@ -238,6 +239,7 @@ static bool finish_pull(struct reader *r, size_t index, size_t *wanted,
     struct pull *p = &r->pulls[index];
     const bool is_ok = pubsub_request_finish(p->request);
     p->is_rejected = !is_ok && pubsub_request_is_rejected(p->request);
+    p->was_read |= is_ok;
     if (!is_ok && !recover(r, index))
         return false;
     const struct json *messages = member_array(p->request->reply, "receivedMessages");
@@ -353,6 +355,24 @@ void pubsub_reader_progress(void *reader, struct source_progress *ret) {
     if (r->subscriptions.unmatched != NULL)
         snprintf(ret->warning, sizeof ret->warning, "no subscription matches %s",
                  r->subscriptions.unmatched);
+}
+
+void pubsub_reader_list_queues(void *reader, struct source_queues *list) {
+    const struct reader *r = reader;
+    for (size_t i = 0; i < r->subscriptions.count; i++)
+        if (!r->subscriptions.items[i].is_live)
+            source_queues_add(list, span_str(r->subscriptions.items[i].name.text),
+                              r->pulls[i].was_read,
+                              r->pulls[i].is_rejected ? "Pub/Sub rejects the requests" : "");
+    /* `dead` may have a full name, which does not match the reported id. */
+    const struct source_names dead = r->context->config->dead;
+    for (size_t i = 0; i < dead.count; i++) {
+        const struct resource_name name =
+            pubsub_name_read(r->client.project, PUBSUB_SUBSCRIPTIONS, span_str(dead.items[i]));
+        if (name.text[0] != '\0' &&
+            pubsub_subscriptions_index(&r->subscriptions, &name) == r->subscriptions.count)
+            source_queues_add(list, span_str(name.text), false, "it does not exist");
+    }
 }
 
 void pubsub_reader_close(void *reader) {

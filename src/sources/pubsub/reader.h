@@ -9,4 +9,5 @@ bool pubsub_reader_receive(void *reader, struct source_demand demand, int wait_m
                            struct source_batch *batch);
 bool pubsub_reader_acknowledge(void *reader, struct span receipt);
 void pubsub_reader_progress(void *reader, struct source_progress *ret);
+void pubsub_reader_list_queues(void *reader, struct source_queues *list);
 void pubsub_reader_close(void *reader);

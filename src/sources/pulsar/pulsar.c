@@ -2,6 +2,7 @@
 
 #include "sources/pulsar/evidence.h"
 #include "sources/pulsar/inspect.h"
+#include "sources/pulsar/names.h"
 #include "sources/pulsar/probe.h"
 #include "sources/pulsar/reader.h"
 #include "sources/pulsar/writer.h"
@@ -58,6 +59,8 @@ const struct connector pulsar_connector = {
     .receive = pulsar_receive,
     .acknowledge = pulsar_acknowledge,
     .progress = pulsar_progress,
+    .list_queues = pulsar_list_queues,
+    .matches = pulsar_topic_matches,
     .reader_close = pulsar_reader_close,
     .writer_open = pulsar_writer_open,
     .send = pulsar_send,

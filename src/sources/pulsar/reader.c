@@ -338,6 +338,16 @@ void pulsar_progress(void *reader, struct source_progress *ret) {
         ret->lag = -1;
 }
 
+void pulsar_list_queues(void *reader, struct source_queues *list) {
+    const struct pulsar_consumer *c = &((const struct reader *)reader)->consumers[DEAD];
+    for (size_t i = 0; i < c->topic_count; i++) {
+        const struct pulsar_topic *t = &c->topics[i];
+        struct span name = span_str(t->name);
+        (void)pulsar_remove_partition(&name);
+        source_queues_add(list, name, t->is_ready, t->error);
+    }
+}
+
 void *pulsar_reader_open(struct source_context *context, const struct source_position *positions,
                          size_t count) {
     struct reader *r = mem_alloc(sizeof *r);

@@ -12,4 +12,5 @@ bool pulsar_receive(void *reader, struct source_demand demand, int wait_ms,
                     struct source_batch *batch);
 bool pulsar_acknowledge(void *reader, struct span receipt);
 void pulsar_progress(void *reader, struct source_progress *ret);
+void pulsar_list_queues(void *reader, struct source_queues *list);
 void pulsar_reader_close(void *reader);

@@ -166,12 +166,28 @@ static bool remove_stale_bindings(struct rabbit_client *c, const struct rabbit_t
     return ok;
 }
 
+/* A missing queue must not stop the copying of the others. */
+static void omit_missing_queues(const struct rabbit_topology *t, struct rabbit_queues *list) {
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i].is_live ||
+            rabbit_management_find(t->queues, span_str(list->items[i].name)))
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+    const struct source_names dead = t->config->dead;
+    for (size_t i = 0; i < dead.count; i++)
+        if (strchr(dead.items[i], '*') == NULL && !rabbit_queues_contain(list, dead.items[i]))
+            list->unmatched = dead.items[i];
+}
+
 bool rabbit_copies_declare(struct rabbit_client *c, struct rabbit_topology *t,
                            struct rabbit_queues *list) {
     if (!c->context->config->copies)
         return true;
-    if (!rabbit_topology_load(t, c) || !remove_stale_bindings(c, t, list) ||
-        !rabbit_copies_check(c, t, list))
+    if (!rabbit_topology_load(t, c) || !remove_stale_bindings(c, t, list))
+        return false;
+    omit_missing_queues(t, list);
+    if (!rabbit_copies_check(c, t, list))
         return false;
     struct buf queues = {.max = SIZE_MAX}, bindings = {.max = SIZE_MAX};
     for (size_t i = 0; i < list->count; i++)

@@ -9,6 +9,6 @@
 /* Names the copies, and checks that every dead-letter queue can have one. Changes nothing on the broker. */
 bool rabbit_copies_check(struct rabbit_client *c, struct rabbit_topology *t,
                          struct rabbit_queues *list);
-/* Also declares and binds them. */
+/* Also declares and binds them, and removes missing dead-letter queues from the list. */
 bool rabbit_copies_declare(struct rabbit_client *c, struct rabbit_topology *t,
                            struct rabbit_queues *list);

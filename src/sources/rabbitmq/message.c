@@ -82,6 +82,8 @@ static void read_x_death(const struct rabbit_delivery *d, const struct content_h
     struct rabbit_hop hop = {death->queue, death->exchange,
                              death->key_count > 0 ? death->keys[0] : v->keys[0]};
     r->origin.dialect = span_str("x-death");
+    for (size_t i = 0; i < v->death_count; i++)
+        r->died_after = MAX(r->died_after, v->deaths[i].at);
     /* After a wait queue, it was the consumer of the next queue that published the letter. */
     if (death->reason != REASON_EXPIRED || d->follow_expiry == NULL ||
         !d->follow_expiry(d->context, &hop)) {
@@ -89,8 +91,9 @@ static void read_x_death(const struct rabbit_delivery *d, const struct content_h
         r->reason = death->reason;
         if (death->reason == REASON_REJECTED)
             r->origin.attempts = death->count;
-        if (death->count == 1) /* the entry has the time of its first death only */
-            r->died_at = death->at;
+        /* An entry has the time of its first death only. The latest entry comes first. */
+        if (death->count == 1 && v->deaths[0].count == 1)
+            r->died_at = r->died_after;
     }
     r->origin.topic = hop.queue;
     v->exchange = hop.exchange;
@@ -138,6 +141,8 @@ static void read_failure(struct rabbit_message *m, const struct rabbit_delivery 
     read_x_death(d, c, v, r);
     r->redrive_mark = header_text(c, SOURCE_REDRIVE_HEADER);
     r->origin.timestamp = read_timestamp(c);
+    if (r->died_after == 0)
+        r->died_after = MAX(r->origin.timestamp, 0);
     r->metadata.headers = header_list(c);
     r->metadata.properties[STANDARD_CONTENT_TYPE] = content_text(c, PLACE_CONTENT_TYPE);
     if (!source_dialect_read_routed(d->config, r, &route, &m->text))

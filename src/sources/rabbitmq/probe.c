@@ -35,7 +35,7 @@ static uint32_t write_copy_test(struct rabbit_client *c, uint16_t channel,
 static void report_queue(const struct rabbit_queue *q, const struct rabbit_request *r,
                          struct source_report *report) {
     if (q->copy[0] != '\0') {
-        source_report_topic(report, span_str(q->name), false, 0);
+        source_report_topic(report, span_str(q->name), false, -1);
         source_report_note(
             report, false,
             "The queue %s receives copies of new dead letters for %s, except those sent through the default exchange. Earlier ones are not copied. Delete it after the trial, or it goes on filling for three days.",

@@ -47,6 +47,7 @@ const struct connector rabbitmq_connector = {
     .receive = rabbit_reader_receive,
     .acknowledge = rabbit_reader_acknowledge,
     .progress = rabbit_reader_progress,
+    .list_queues = rabbit_reader_list_queues,
     .reader_close = rabbit_reader_close,
     .writer_open = rabbit_writer_open,
     .send = rabbit_writer_send,

@@ -27,7 +27,9 @@ struct entry {
     int64_t retry_at; /* after an error */
     char error
         [SOURCE_TEXT_MAX]; /* why the broker closed the channel; empty once it is consumed again */
-    bool is_listed, is_in_batch;
+    /* What is left of the messages that the queue had before it was first consumed; -1: unknown. */
+    int64_t backlog;
+    bool is_listed, is_in_batch, was_consumed;
 };
 
 struct reader {
@@ -59,7 +61,6 @@ static struct entry *find_entry(struct reader *r, const char *name) {
     struct entry *e = &r->entries[r->count++];
     /* The extra byte shows the runner that a body is too large. */
     rabbit_subscription_init(&e->subscription, (uint16_t)channel, r->context->value_bytes_max + 1);
-    e->ready = -1;
     return e;
 }
 
@@ -76,6 +77,8 @@ static bool discover(struct reader *r) {
                              r->queues.items[i].name);
             break;
         }
+        if (strcmp(e->subscription.queue.name, r->queues.items[i].name) != 0)
+            *e = (struct entry){.subscription = e->subscription, .ready = -1, .backlog = -1};
         e->subscription.queue = r->queues.items[i];
         e->is_listed = true;
     }
@@ -87,6 +90,11 @@ static bool discover(struct reader *r) {
 static void suspend(struct entry *e, const char *error) {
     snprintf(e->error, sizeof e->error, "%s", error);
     e->retry_at = clock_awake_ms() + RETRY_MS;
+}
+
+static bool has_consumer(const struct entry *e) {
+    const struct rabbit_subscription *s = &e->subscription;
+    return s->phase == RABBIT_CONSUMING || s->phase == RABBIT_CANCELLING;
 }
 
 static bool count_queues(struct reader *r) {
@@ -108,17 +116,14 @@ static bool count_queues(struct reader *r) {
         entries[i]->ready = is_missing ? 0 : requests[i].messages;
         if (is_missing)
             suspend(entries[i], requests[i].error);
+        else if (entries[i]->backlog < 0 && !entries[i]->was_consumed && !has_consumer(entries[i]))
+            entries[i]->backlog = requests[i].messages;
     }
     r->count_at = clock_awake_ms() + COUNT_MS;
     return true;
 }
 
 /* -- deliveries ------------------------------------------------------------------------------ */
-
-static bool has_consumer(const struct entry *e) {
-    const struct rabbit_subscription *s = &e->subscription;
-    return s->phase == RABBIT_CONSUMING || s->phase == RABBIT_CANCELLING;
-}
 
 /* A source with a `max` reads one dead-letter queue at a time, so that the broker delivers no more than the demand. */
 static const struct entry *choose_limited_queue(const struct reader *r, int64_t now) {
@@ -128,7 +133,8 @@ static const struct entry *choose_limited_queue(const struct reader *r, int64_t 
             continue;
         if (has_consumer(e))
             current = e;
-        else if (next == NULL && e->is_listed && now >= e->retry_at && e->ready > 0)
+        else if (next == NULL && e->is_listed && now >= e->retry_at &&
+                 (e->ready > 0 || e->error[0] != '\0'))
             next = e;
     }
     if (current == NULL)
@@ -188,6 +194,10 @@ static bool handle_frame(struct reader *r, const struct rabbit_event *event,
         delivery.find_queue = find_queue;
         delivery.context = r;
         rabbit_message_init(&m, &delivery);
+        if (!delivery.is_redelivered) { /* the count may have missed those that were returned */
+            m.record.follows_backlog = e->backlog == 0;
+            e->backlog -= e->backlog > 0;
+        }
         e->is_in_batch = true;
         if (!source_batch_add(batch, &m.record))
             write_receipt(e, true, batch);
@@ -205,6 +215,7 @@ static bool handle_frame(struct reader *r, const struct rabbit_event *event,
         e->retry_at = clock_awake_ms() + RETRY_MS;
     } else if (event->method.id == AMQP_BASIC_CONSUME_OK_METHOD) {
         e->error[0] = '\0';
+        e->was_consumed = true;
     }
     return true;
 }
@@ -283,6 +294,14 @@ void rabbit_reader_progress(void *reader, struct source_progress *ret) {
         snprintf(ret->warning, sizeof ret->warning, "no queue matches %s", r->queues.unmatched);
     else
         snprintf(ret->warning, sizeof ret->warning, "%s", error);
+}
+
+void rabbit_reader_list_queues(void *reader, struct source_queues *list) {
+    const struct reader *r = reader;
+    for (const struct entry *e = r->entries; e < r->entries + r->count; e++)
+        if (e->is_listed && !e->subscription.queue.is_live)
+            source_queues_add(list, span_str(e->subscription.queue.name), e->was_consumed,
+                              e->error);
 }
 
 void rabbit_reader_close(void *reader) {

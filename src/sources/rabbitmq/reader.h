@@ -9,4 +9,5 @@ bool rabbit_reader_receive(void *reader, struct source_demand demand, int wait_m
                            struct source_batch *batch);
 bool rabbit_reader_acknowledge(void *reader, struct span receipt);
 void rabbit_reader_progress(void *reader, struct source_progress *ret);
+void rabbit_reader_list_queues(void *reader, struct source_queues *list);
 void rabbit_reader_close(void *reader);

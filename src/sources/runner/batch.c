@@ -103,6 +103,8 @@ static void add_content(struct buf *out, const struct source_record *r, struct s
 static void add_failure(struct buf *out, const struct source_record *r, struct source_item *item) {
     item->reason = r->reason != REASON_NONE ? r->reason : REASON_MAX_RETRIES;
     item->died_at = r->died_at;
+    item->died_after = r->died_after;
+    item->follows_backlog = r->follows_backlog;
     item->enqueued_at = r->enqueued_at;
     item->broker_headers = r->broker_headers;
     item->attempts = (uint8_t)MIN(MAX(r->origin.attempts, 1), LIMIT_POLICY_RETRIES);

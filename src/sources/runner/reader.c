@@ -13,6 +13,7 @@
 #include "engine/memory.h"
 #include "net/loop.h"
 #include "sources/runner/batch.h"
+#include "sources/runner/dead_queues.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -39,6 +40,7 @@ struct activity {
     uint64_t received, acknowledged, reports;
     uint64_t closings_seen; /* by a receive that has returned */
     struct source_progress progress;
+    struct source_queues queues; /* until the loop takes them */
 };
 
 struct source_reader {
@@ -56,7 +58,9 @@ struct source_reader {
     uint64_t stored, live_stored, dead_stored, ends[RING_BATCHES];
     int64_t held_since; /* the next batch, for the sender; on the loop's clock; 0: not held */
     uint64_t reports_seen, open_reports;
-    uint64_t reported_letters; /* dead_stored at the latest report */
+    struct source_queues queues; /* of the latest report */
+    uint64_t steady_reports;     /* since a queue became readable */
+    uint64_t reported_letters;   /* dead_stored at the latest report */
     bool is_drained; /* between the last two reports, no letter arrived or the lag stayed at 0 */
 };
 
@@ -130,8 +134,12 @@ static bool receive(struct source_reader *r, const struct control *control) {
 
 static void report_progress(struct source_reader *r) {
     struct source_progress progress = {.lag = -1};
+    struct source_queues queues = {0};
     r->session.definition->connector->progress(r->session.handle, &progress);
+    r->session.definition->connector->list_queues(r->session.handle, &queues);
     pthread_mutex_lock(&r->lock);
+    source_queues_release(&r->activity.queues);
+    r->activity.queues = queues;
     progress.lost += r->activity.progress.lost;
     r->activity.progress = progress;
     r->activity.reports++;
@@ -188,6 +196,7 @@ static void start(struct source_reader *r) {
         source_batch_set_position(&r->ring[0], position);
     (void)source_batch_seal(&r->ring[0]);
     r->control = (struct control){0};
+    source_queues_release(&r->activity.queues);
     r->activity = (struct activity){0};
     r->live_received = r->stored = r->live_stored = r->reports_seen = r->open_reports = 0;
     r->dead_received = r->dead_stored = r->reported_letters = 0;
@@ -245,6 +254,17 @@ static uint64_t letters_left(const struct runner *runner) {
     return max - MIN(max, collected);
 }
 
+/* Call it with the lock held. */
+static void take_queues(struct source_reader *r) {
+    if (source_queues_count_readable(&r->activity.queues) >
+        source_queues_count_readable(&r->queues))
+        r->steady_reports = 0;
+    r->steady_reports++;
+    source_queues_release(&r->queues);
+    r->queues = r->activity.queues;
+    r->activity.queues = (struct source_queues){0};
+}
+
 /* Returns the number of batches received. */
 static uint64_t read_activity(struct source_reader *r) {
     struct runner *runner = r->runner;
@@ -253,6 +273,7 @@ static uint64_t read_activity(struct source_reader *r) {
     if (r->activity.reports > r->reports_seen) {
         r->reports_seen = r->activity.reports;
         r->open_reports++;
+        take_queues(r);
         r->is_drained =
             r->stored == received && (r->dead_stored == r->reported_letters ||
                                       (runner->progress.lag == 0 && r->activity.progress.lag == 0));
@@ -310,16 +331,24 @@ static void report_coverage(const struct source_reader *r, bool has_room) {
     const struct runner *runner = r->runner;
     struct engine *engine = runner->service->engine;
     enum source_coverage coverage = has_room || runner->is_paused ? COVERAGE_BEHIND : COVERAGE_FULL;
-    if (letters_left(runner) == 0) {
+    if (letters_left(runner) == 0)
         coverage = COVERAGE_AT_MAX;
-    } else if (runner->definition->config.dead.count == 0) {
+    else if (runner->definition->config.dead.count == 0 || is_current(r))
         coverage = COVERAGE_CURRENT;
-    } else if (is_current(r)) {
-        coverage = COVERAGE_CURRENT;
-        if (r->is_drained) /* a current source may still have old letters to read */
-            engine_source_note_caught_up(engine, runner->name);
-    }
     engine_source_set_coverage(engine, runner->name, coverage);
+}
+
+static void review_queues(const struct source_reader *r) {
+    struct runner *runner = r->runner;
+    if (letters_left(runner) == 0) { /* it reads no queue any more */
+        runner->queue_error[0] = '\0';
+        return;
+    }
+    source_queues_review(&r->queues, runner);
+    /* A current source may still have old letters to read. */
+    if (runner->definition->config.dead.count > 0 && is_current(r) && r->is_drained &&
+        r->steady_reports >= CURRENT_REPORTS)
+        source_queues_note_caught_up(&r->queues, runner);
 }
 
 static void reader_turn(void *reader) {
@@ -331,6 +360,7 @@ static void reader_turn(void *reader) {
     bool has_ended = source_session_reap(s),
          is_needed = config->dead.count + config->live.count > 0;
     atomic_store(&runner->has_batch, false);
+    const uint64_t reports_seen = r->reports_seen;
     uint64_t received = read_activity(r);
     if (s->is_busy && r->stored < received)
         atomic_store(&runner->has_batch, true);
@@ -350,6 +380,8 @@ static void reader_turn(void *reader) {
     else if (r->reports_seen > 1)
         source_session_recover(s);
     runner->is_connected = !is_needed || (s->is_busy && r->reports_seen > 0);
+    if (r->reports_seen > reports_seen && !runner->is_closing)
+        review_queues(r);
     report_coverage(r, has_room);
 }
 
@@ -394,6 +426,8 @@ static void reader_free(void *reader) {
     source_session_join(&r->session);
     for (size_t i = 0; i < RING_BATCHES; i++)
         source_batch_release(&r->ring[i]);
+    source_queues_release(&r->activity.queues);
+    source_queues_release(&r->queues);
     pthread_mutex_destroy(&r->lock);
     pthread_cond_destroy(&r->changed);
     free(r);

@@ -76,6 +76,7 @@ static void read_origin(struct bus_converter *c, const struct bus_entity *from,
     o->needs_target = o->topic.n == 0;
     o->read_from = span_str(from->is_live ? NULL : from->path);
     o->timestamp = bus_enqueued_time_of(m);
+    r->died_after = !from->is_live && o->timestamp > 0 ? o->timestamp : 0;
     int64_t sequence = bus_sequence_of(m);
     /* A dead letter keeps its number, but an error queue numbers its messages in the order of their deaths. */
     if (from->origin.target.n > 0)

@@ -292,6 +292,14 @@ void bus_reader_progress(void *reader, struct source_progress *ret) {
     }
 }
 
+void bus_reader_list_queues(void *reader, struct source_queues *list) {
+    const struct reader *r = reader;
+    for (const struct receiver *x = r->receivers; x < r->receivers + r->count; x++)
+        if (!x->entity.is_live)
+            source_queues_add(list, span_str(x->entity.path), x->link.is_attached,
+                              x->link.is_attached ? "" : x->link.error.text);
+}
+
 void bus_reader_close(void *reader) {
     struct reader *r = reader;
     bus_client_close(r->client);

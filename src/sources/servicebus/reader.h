@@ -12,4 +12,5 @@ bool bus_reader_receive(void *reader, struct source_demand demand, int wait_ms,
                         struct source_batch *batch);
 bool bus_reader_acknowledge(void *reader, struct span receipt);
 void bus_reader_progress(void *reader, struct source_progress *ret);
+void bus_reader_list_queues(void *reader, struct source_queues *list);
 void bus_reader_close(void *reader);

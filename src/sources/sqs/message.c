@@ -134,6 +134,7 @@ void sqs_message_init(struct sqs_message *m, const struct json *element, const c
         r->origin.topic = span_str(queue);
     } else {
         r->origin.read_from = span_str(queue);
+        r->died_after = r->origin.timestamp > 0 ? r->origin.timestamp : 0;
         read_failure(m, element);
     }
     r->origin.needs_target = r->origin.topic.n == 0;

@@ -47,6 +47,8 @@ struct feed {
     unsigned failures; /* in a row; concurrent ones count once */
     int64_t retry_at;
     bool is_counted;
+    bool was_read;
+    bool is_refused; /* since the last successful poll */
 };
 
 struct poll {
@@ -237,7 +239,7 @@ static size_t poll_size(const struct reader *r, size_t index, const struct usage
 /* Idle queues that take turns share one long poll's time, so that each costs the same however many there are. */
 static size_t wait_seconds(const struct reader *r, const struct feed *f, size_t demand) {
     const size_t polls = MIN(IDLE_POLLS, demand);
-    if (f->window > 1)
+    if (f->window > 1 || f->is_refused)
         return 1;
     if (r->queues->count <= polls)
         return SQS_POLL_SECONDS;
@@ -364,6 +366,8 @@ static void finish_poll(struct reader *r, struct poll *p, size_t *wanted,
     if (p->taken < json_count(messages) && !give_back_if_unwanted(r, p, messages, demand))
         return;
     f->requested -= MIN(f->requested, p->requested);
+    f->was_read |= ok;
+    f->is_refused = !ok && (f->is_refused || sqs_request_failure(p->request) != SQS_TRANSIENT);
     if (ok)
         adjust_window(f, p, json_count(messages));
     else if (p->failures == f->failures)
@@ -449,6 +453,14 @@ void sqs_reader_progress(void *reader, struct source_progress *ret) {
     else if (r->queues->unmatched != NULL)
         snprintf(ret->warning, sizeof ret->warning, "no queue matches %s%s", r->queues->unmatched,
                  strchr(r->queues->unmatched, '*') ? "" : ": it " SQS_NOT_FOUND);
+}
+
+void sqs_reader_list_queues(void *reader, struct source_queues *list) {
+    const struct reader *r = reader;
+    for (size_t i = 0; i < r->queues->count; i++)
+        if (!r->queues->items[i].is_live)
+            source_queues_add(list, span_str(r->queues->items[i].name), r->feeds[i].was_read,
+                              r->feeds[i].is_refused ? "SQS refuses the requests" : "");
 }
 
 void sqs_reader_close(void *reader) {

@@ -122,14 +122,14 @@ def test_lost_records_and_an_unreadable_topic_page(own, start):
     with Endpoint(200) as endpoint:
         line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])))
         dlt, hidden = own.create_topic(), own.create_topic()
+        Topic(own.cluster, hidden).grant("Describe")
+        own.create_topic()  # the ACLs are now in force
         own.produce(dlt, ["0"])
         source = KafkaSource(line.server, own, dead=[dlt, hidden]).add()
         source.letters(1)
         line.server.stop()
         own.produce(dlt, ["1", "2"])
         Topic(own.cluster, dlt).delete_records(2)
-        Topic(own.cluster, hidden).grant("Describe")
-        own.create_topic()  # the ACLs are now in force
         line = Timeline(line.server.start())
         source.wait_status(state="running", lost=1, warning=f"cannot read topic {hidden}")
         line.wait(0, 300, 1500, 60)
@@ -315,9 +315,9 @@ def test_topic_of_a_pattern_is_reported_while_kafka_hides_it(own, server):
     source = KafkaSource(server, own, dead=[dlt + "*"]).add()
     source.letters(1)
     Topic(own.cluster, dlt).deny("All")
-    source.wait_status(warning=f"{dlt}: the user lacks the Read permission", lag=None)
+    source.wait_status(state="failing", warning=f"{dlt}: the user lacks the Read permission", lag=None)
     Topic(own.cluster, dlt).allow("All")
-    source.wait_status(warning=None, lag=0)
+    source.wait_status(state="running", warning=None, lag=0)
 
 
 def test_sample_has_no_evidence_once_unread_dead_letters_are_deleted(own, server):

@@ -6,6 +6,9 @@ An adapter has the members that lib.collector.Collector needs, and:
     dead_letter(bodies) makes dead letters of the application's queue
     consume()           acknowledges and returns all bodies that wait in that queue
     is_collected()      whether the broker has Nixie's acknowledgement of all dead letters
+    create_dlq(name)    creates another dead-letter queue, and returns its name for `dead`
+    park(dlq, bodies)   puts dead letters into it
+    delete_dlq(dlq)     deletes it
 """
 from lib import pulsar_wire as wire
 from lib.kafka_client import unique
@@ -13,7 +16,7 @@ from lib.kafka_source import spring
 from lib.pubsub_broker import NixieBroker, PubSubProxy
 from lib.pulsar import Namespace
 from lib.pulsar_source import DLQ, SUBSCRIPTION
-from lib.servicebus_broker import ServiceBusBroker
+from lib.servicebus_broker import DEAD, ServiceBusBroker
 from lib.sqs_broker import SqsBroker
 from sources.rabbitmq.conftest import Broker as RabbitBroker
 
@@ -41,6 +44,15 @@ class Adapter:
     def is_collected(self):
         return self.depth(self.dlq) == 0
 
+    def create_dlq(self, name):
+        return self.declare(name)
+
+    def park(self, dlq, bodies):
+        self.put(dlq, bodies)
+
+    def delete_dlq(self, dlq):
+        self.delete(dlq)
+
     def close(self):
         """Ends the adapter's own connections."""
 
@@ -66,6 +78,15 @@ class Kafka(Adapter):
 
     def is_collected(self):
         return True  # the position is in Nixie's log
+
+    def create_dlq(self, name):
+        return self.kafka.create_topic(name)
+
+    def park(self, dlq, bodies):
+        self.kafka.produce(dlq, bodies)
+
+    def delete_dlq(self, dlq):
+        self.kafka.delete_topic(dlq)
 
 
 class Pulsar(Adapter):
@@ -93,6 +114,16 @@ class Pulsar(Adapter):
 
     def is_collected(self):
         return self.namespace.backlog(DLQ, SUBSCRIPTION) == 0
+
+    def create_dlq(self, name):
+        self.namespace.admin("PUT", name)
+        return name
+
+    def park(self, dlq, bodies):
+        self.namespace.publish(dlq, *(wire.entry(body.encode()) for body in bodies))
+
+    def delete_dlq(self, dlq):
+        self.namespace.admin("DELETE", f"{dlq}?force=true")
 
     def close(self):
         if self.consumer:
@@ -142,6 +173,10 @@ class PubSub(Adapter, NixieBroker):
         self.options = {"endpoint": f"http://127.0.0.1:{network.route(server.port)}",
                         "monitoring-endpoint": f"http://127.0.0.1:{network.route(self.monitoring.server_port)}"}
 
+    def delete_dlq(self, dlq):
+        self.call("DELETE", f"subscriptions/{dlq}")
+        self.delete(dlq)
+
     def close(self):
         self.monitoring.server_close()
 
@@ -153,6 +188,9 @@ class ServiceBus(Adapter, ServiceBusBroker):
         super().__init__(server)
         self.url = f"servicebus://127.0.0.1:{network.route(server.amqp_port)}"
         self.options["admin-url"] = f"http://127.0.0.1:{network.route(server.port)}"
+
+    def create_dlq(self, name):
+        return self.declare(name) + DEAD
 
 
 ADAPTERS = {adapter.__name__.lower(): adapter for adapter in (Kafka, Pulsar, RabbitMQ, Sqs, PubSub, ServiceBus)}

@@ -308,3 +308,14 @@ def test_invalid_definitions(nixie, broker):
         assert "must be a JSON object" in nixie.refusal()
     broker.options = {}
     assert "must name a secret" in nixie.refusal()
+
+
+def test_a_source_fails_while_a_queue_that_it_has_read_is_forbidden(nixie, broker, fifo, proxy):
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1, dead=[broker.dlq, fifo.dlq])
+    proxy.hooks["ReceiveMessage"] = only_for(broker.dlq, error(403, "AccessDenied"))
+    broker.put(broker.dlq, ["ends the long poll"])
+    nixie.wait(state="failing")
+    assert broker.dlq in nixie.status()["error"]
+    del proxy.hooks["ReceiveMessage"]
+    nixie.wait(state="running")

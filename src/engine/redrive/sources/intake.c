@@ -12,6 +12,7 @@
 #include "engine/inspect/schemas.h"
 #include "engine/memory.h"
 #include "engine/prefetch.h"
+#include "engine/redrive/sources/backlog.h"
 #include "engine/redrive/sources/duplicate_links.h"
 #include "engine/redrive/sources/identities.h"
 #include "engine/redrive/sources/outbound.h"
@@ -234,30 +235,31 @@ static uint64_t append_live(const struct frame *f, const struct source_item *ite
 }
 
 /* Retention counts from the death, and must not remove an old record as soon as it is collected. */
-static int64_t time_of_death(const struct frame *f, const struct source_item *item) {
+static int64_t time_of_death(const struct frame *f, const struct source_item *item,
+                             bool is_backlog) {
+    int64_t at = item->died_at == 0 && is_backlog ? item->died_after : item->died_at;
     int64_t keep_ms = f->queue->effective.base.keep_dead_ms;
-    bool is_usable = item->died_at > 0 && item->died_at <= f->now &&
-                     (keep_ms == 0 || f->now - item->died_at < keep_ms / 2);
-    return is_usable ? item->died_at : f->now;
+    bool is_usable = at > 0 && at <= f->now && (keep_ms == 0 || f->now - at < keep_ms / 2);
+    return is_usable ? at : f->now;
 }
 
-/* False for the old letters with which a source begins, and for those that an operator has resent or skipped. */
+/* False for the old letters of a backlog, and for those that an operator has resent or skipped. */
 static bool is_new_failure(const struct frame *f, const struct source_item *item,
-                           const struct plan *p) {
+                           const struct plan *p, bool is_backlog) {
     if (p->lineage.redrive_count > 0)
         return false;
     if (f->intake->skipped_by != NULL) /* `nixie guard` skips unattended, and names the crash */
         return !span_equal_str(item->error_class, OPERATOR_SKIP_CLASS);
-    return (item->died_at > 0 && f->now - item->died_at < HEALTH_STALL_MS) ||
-           source_has_caught_up(f->engine, f->name);
+    return !is_backlog || (item->died_at > 0 && f->now - item->died_at < HEALTH_STALL_MS);
 }
 
 static uint64_t append_letter(const struct frame *f, const struct source_item *item,
                               const struct plan *p) {
     struct engine *e = f->engine;
-    int64_t died_at = time_of_death(f, item);
+    bool is_backlog = backlog_has(e, f->name, item);
+    int64_t died_at = time_of_death(f, item, is_backlog);
     uint32_t group = append_cause(f, item, p);
-    if (is_new_failure(f, item, p))
+    if (is_new_failure(f, item, p, is_backlog))
         health_note_collected(e, queue_at(&e->st, f->queue->place), group_by_number(&e->st, group),
                               died_at, f->now);
     else if (p->lineage.redrive_count > 0)

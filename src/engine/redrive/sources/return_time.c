@@ -30,8 +30,10 @@ void death_times_add(struct death_times *times, const struct engine *e, const st
     const enum reason reason = (enum reason)slot_extra(&e->st, s)->reason;
     const bool was_retried = reason == REASON_MAX_RETRIES || reason == REASON_REJECTED;
     const int64_t ms = MAX(died_at - MAX(origin->timestamp, 0), 1);
-    if (!was_retried || ms > DEATH_MAX_MS || !has_time_of_death(e, s, died_at) ||
-        dialect_is_proof_final(origin->dialect))
+    /* Outside a log, a letter of a backlog may be dated by the time at which it was sent. */
+    const bool is_dated_by_sending = died_at == origin->timestamp && origin->read_offset < 0;
+    if (!was_retried || ms > DEATH_MAX_MS || is_dated_by_sending ||
+        !has_time_of_death(e, s, died_at) || dialect_is_proof_final(origin->dialect))
         return;
     int32_t *shortest = &times->shortest_ms[slot_letter(&e->st, s)->group % DEATH_TIME_CAUSES];
     if (*shortest == 0 || ms < *shortest)

@@ -4,6 +4,7 @@
 #include "engine/lanes.h"
 #include "engine/letters.h"
 #include "engine/publish/need_queue.h"
+#include "engine/redrive/sources/backlog.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/return_time.h"
@@ -55,26 +56,6 @@ void append_collected(struct engine *e, struct span name, uint64_t count) {
     append_source(e, &(struct record_source){.kind = SOURCE_ENTRY_COLLECTED,
                                              .source = name,
                                              .value = span_of(value, sizeof value)});
-}
-
-/* -- the first catch-up ------------------------------------------------------------------------ */
-
-/* Earlier releases keep this entry, and ignore it because its value is not a count. */
-static struct record_source caught_up_record(struct span name) {
-    return (struct record_source){SOURCE_ENTRY_COLLECTED, name, span_str("caught_up"),
-                                  span_str("1")};
-}
-
-bool source_has_caught_up(const struct engine *e, struct span name) {
-    const struct record_source r = caught_up_record(name);
-    return source_entry_find(&e->st.sources, &r) != NULL;
-}
-
-void engine_source_note_caught_up(struct engine *e, struct span name) {
-    const struct record_source r = caught_up_record(name);
-    if (source_definition(e, name) && !source_has_caught_up(e, name) &&
-        log_allows_format(e->log, 4))
-        (void)!emit(e, LOG_USE_ACCEPT, &r, 1, NULL);
 }
 
 /* -- the write-back cursor --------------------------------------------------------------------- */
@@ -179,6 +160,8 @@ static enum err put_source(struct engine *e, int64_t now, const struct source_pu
         return check_put(e, put, is_unchanged);
     struct queue *q;
     enum err err = source_need_queue(e, now, put->name, put->is_live, &q);
+    if (err == OK && !is_unchanged)
+        err = backlog_expect(e, put->name, put->backlog);
     if (err != OK || is_unchanged)
         return err;
     uint8_t value[CURSOR_BYTES];
