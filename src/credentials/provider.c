@@ -17,7 +17,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 
 #define LIFETIME_MAX_MS (INT64_C(30) * 86400000)
 enum { RENEW_EARLY_MS = 15 * 60000, RENEW_INTERVAL_MIN_MS = 500 };

@@ -1,5 +1,5 @@
 /* Evidence from a queue that is not empty. Its depth proves nothing about a cohort, but it can show that a consumer is
- * active, and that the queue is on its way to empty (src/sources/README.md#backlogs). No I/O. */
+ * active, and that the queue is on its way to empty (src/sources/README.md#messages-ahead). No I/O. */
 #pragma once
 
 #include "sources/connector.h"

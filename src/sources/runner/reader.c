@@ -9,6 +9,7 @@
 #include "sources/runner/runner.h"
 
 #include "base/mem.h"
+#include "base/monotonic_cond.h"
 #include "engine/cohorts.h"
 #include "engine/memory.h"
 #include "net/loop.h"
@@ -17,7 +18,6 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 
 /* Beyond the window the demand is 0. The rest of the ring is for records that a connector already holds. */
 enum { RING_BATCHES = 8, WINDOW_BATCHES = 6, WINDOW_BYTES = 8 * 1024 * 1024 };
@@ -68,13 +68,9 @@ struct source_reader {
 
 /* Waits up to wait_ms unless there is a batch to acknowledge. */
 static struct control read_control(struct source_reader *r, int wait_ms) {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    int64_t ns = until.tv_nsec + wait_ms * INT64_C(1000000);
-    until = (struct timespec){until.tv_sec + ns / 1000000000, ns % 1000000000};
     pthread_mutex_lock(&r->lock);
     if (wait_ms > 0 && r->control.durable == r->activity.acknowledged && !r->control.should_exit)
-        pthread_cond_timedwait(&r->changed, &r->lock, &until);
+        monotonic_cond_wait(&r->changed, &r->lock, wait_ms);
     struct control control = r->control;
     pthread_mutex_unlock(&r->lock);
     return control;
@@ -412,11 +408,7 @@ static void *reader_new(struct runner *runner) {
                           engine_source_limits(service->engine),
                           service->limits.payload_bytes_most);
     pthread_mutex_init(&r->lock, NULL);
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&r->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    monotonic_cond_init(&r->changed);
     runner->sessions[PART_READER] = &r->session;
     return r;
 }
