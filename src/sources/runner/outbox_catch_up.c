@@ -26,7 +26,7 @@ static enum catch_up_state poll_source(struct sources *all, struct span name,
 }
 
 struct catch_up_status catch_up_poll(struct sources *all, const struct catch_up_request *request) {
-    struct catch_up_status status = {CATCH_UP_DONE};
+    struct catch_up_status status = {.state = CATCH_UP_DONE};
     const struct engine *e = sources_service(all)->engine;
     struct span name;
     for (size_t i = 0; engine_outbox_next_for(e, request->queue, &i, &name);) {
