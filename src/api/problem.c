@@ -111,8 +111,8 @@ void problem_write(struct problem p, struct json_writer *w) {
 
 /* -- as replies ------------------------------------------------------------------------------ */
 
-void reply_begin_problem(struct reply *r, struct json_writer *w, unsigned status, const char *title,
-                         const char *detail) {
+static void begin_problem(struct reply *r, struct json_writer *w, unsigned status,
+                          const char *title, const char *detail) {
     r->status = status;
     r->content_type = "application/problem+json";
     buf_clear(r->body);
@@ -139,7 +139,7 @@ void reply_problem(struct reply *r, unsigned status, const char *title, const ch
     detail[span_cut_utf8(span_str(detail), sizeof detail - 4).n] = '\0';
 
     struct json_writer w;
-    reply_begin_problem(r, &w, status, title, detail);
+    begin_problem(r, &w, status, title, detail);
     json_end(&w, '}');
 }
 
@@ -152,8 +152,8 @@ void reply_error(struct reply *r, enum err e) {
 void reply_fields(struct reply *r, const struct field_errors *errors) {
     assert(errors->count > 0);
     struct json_writer w;
-    reply_begin_problem(r, &w, 422, "invalid fields",
-                        errors->count == 1 ? "a field is invalid" : "some fields are invalid");
+    begin_problem(r, &w, 422, "invalid fields",
+                  errors->count == 1 ? "a field is invalid" : "some fields are invalid");
     json_name(&w, "errors");
     json_begin(&w, '[');
     for (unsigned i = 0; i < errors->count; i++) {

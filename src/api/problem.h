@@ -9,10 +9,7 @@
  */
 void reply_problem(struct reply *r, unsigned status, const char *title, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* The same, but leaves the object open for further members. */
-void reply_begin_problem(struct reply *r, struct json_writer *w, unsigned status, const char *title,
-                         const char *detail);
-/* Like reply_problem, for an error of the engine. */
+/* The same for an error of the engine. */
 void reply_error(struct reply *r, enum err e);
 /* 422 with what is wrong (at least one error). */
 void reply_fields(struct reply *r, const struct field_errors *errors);

@@ -8,6 +8,8 @@
 
 #include "engine/messages.h"
 
+#define LETTER_LEASE_MIN (UINT32_C(1) << 31)
+
 /* Like engine_claim, by sequence number, and also if the queue is paused. Leaves out deferred letters, and those that an
  * edited copy has replaced. CLAIM_HELD means a lease of 365 days. */
 enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,

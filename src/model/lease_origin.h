@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 /* So many bits are unused in a Service Bus lock token. */
-#define LOG_TAG_BITS 21
+#define LOG_TAG_BITS 20
 #define LOG_TAG_MAX ((UINT32_C(1) << LOG_TAG_BITS) - 1)
 
 struct lease_origin {

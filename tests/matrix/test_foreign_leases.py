@@ -71,3 +71,15 @@ def test_a_lease_is_stale_on_another_shard_and_valid_after_a_restart(shards):
     complete(a, a.delivery)
     b.cell.node.call("POST", f"{path}/messages/1/succeed", {"lease": "1-1"})  # the form of releases up to 0.10
     assert a.counts() == b.counts() == (0, 1)
+
+
+@pytest.mark.parametrize("protocol", [PubSub])
+def test_a_foreign_ack_is_no_repetition_of_a_successful_one(shards):
+    a, b = shards
+    client, name = b.cell.node.adapter(PubSub).client, f"projects/default/subscriptions/{b.cell.queue}"
+    client.call("UpdateSubscription", subscription={"name": name, "enable_exactly_once_delivery": True},
+                update_mask={"paths": ["enable_exactly_once_delivery"]})
+    for _ in range(2):
+        complete(b, b.delivery)
+    with pytest.raises(RpcError):
+        complete(b, a.delivery)

@@ -32,7 +32,8 @@ def test_a_release_verifies_and_serves_a_log_with_claim_ids(release, tmp_path, i
                               capture_output=True, text=True)
         assert done.returncode == 0 and "warning" not in done.stderr, done
     with Released(program, server.data, *SMALL, test_clock=False) as old, contextlib.closing(Client(old)) as client:
-        assert [client.queue("orders").succeed(message)["deliveries"] for message in held] == [2, 1, 1]
+        untagged = [message | {"lease": message["lease"].partition(".")[0]} for message in held]  # the release knows no tag of a log
+        assert [client.queue("orders").succeed(message)["deliveries"] for message in untagged] == [2, 1, 1]
 
 
 @pytest.mark.library("all")

@@ -80,7 +80,7 @@ static void make_item(const struct pubsub_subscription *s, const struct ack_requ
 
 static bool is_repeated_ack(struct engine *engine, struct span queue, const struct settle *item) {
     enum state state;
-    return item->action == SETTLE_SUCCEED &&
+    return item->action == SETTLE_SUCCEED && !engine_is_foreign_lease(engine, item->origin) &&
            engine_message_state(engine, queue, item->id, &state) == OK &&
            state == STATE_SUCCEEDED && engine_claim_info(engine, item->id).lease == item->lease;
 }

@@ -2,6 +2,7 @@
 
 #include "base/be.h"
 #include "base/number.h"
+#include "engine/letter_leases.h"
 #include "model/metadata/death_attributes.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/metadata.h"
@@ -23,8 +24,9 @@ static void reorder(const uint8_t *from, enum sb_token_form form, uint8_t *to) {
         to[i] = from[swapped[i]];
 }
 
-/* The log's tag is split over the bits that the id and the lease leave unused. */
-enum { ID_BITS = 53, LEASE_BITS = 22, TAG_LOW_BITS = 32 - LEASE_BITS };
+/* The log's tag is split over the bits that the id and a delivery number leave unused. The lease of a dead letter is a larger number,
+ * and needs no tag, because it is random. */
+enum { ID_BITS = 53, LEASE_BITS = 22, TAG_LOW_BITS = 31 - LEASE_BITS };
 static_assert(LIMIT_ID == (UINT64_C(1) << ID_BITS) - 1 &&
                   LIMIT_DELIVERIES == (1U << LEASE_BITS) - 1 &&
                   LOG_TAG_BITS == 64 - ID_BITS + TAG_LOW_BITS,
@@ -33,11 +35,12 @@ static_assert(LIMIT_ID == (UINT64_C(1) << ID_BITS) - 1 &&
 void sb_lock_write(const struct sb_lock *lock, enum sb_token_form form,
                    uint8_t ret[static AMQP1_UUID_BYTES]) {
     uint8_t uuid[AMQP1_UUID_BYTES];
-    const uint32_t tag = lock->origin.log_tag;
+    const uint32_t tag = lock->lease < LETTER_LEASE_MIN ? lock->origin.log_tag : 0,
+                   tag_low = tag & ((1U << TAG_LOW_BITS) - 1);
     const uint64_t id_word = (uint64_t)(tag >> TAG_LOW_BITS) << ID_BITS | lock->id;
     be_put32(uuid, (uint32_t)(id_word >> 32));
     be_put32(uuid + 4, (uint32_t)id_word);
-    be_put32(uuid + 8, tag << LEASE_BITS | (lock->lease == RECEIPT_NONE ? 0 : lock->lease));
+    be_put32(uuid + 8, tag_low << LEASE_BITS | lock->lease);
     be_put32(uuid + 12, lock->origin.generation);
     reorder(uuid, form, ret);
 }
@@ -46,13 +49,16 @@ struct sb_lock sb_lock_read(const uint8_t *token, enum sb_token_form form) {
     uint8_t uuid[AMQP1_UUID_BYTES];
     reorder(token, form, uuid);
     const uint64_t id_word = be_get64(uuid);
-    const uint32_t lease_word = be_get32(uuid + 8), lease = lease_word & LIMIT_DELIVERIES;
-    return (struct sb_lock){.id = id_word & LIMIT_ID,
-                            .lease =
-                                lease != 0 ? lease : RECEIPT_NONE, /* 0 would match any holder */
-                            .origin = {.log_tag = (uint32_t)(id_word >> ID_BITS) << TAG_LOW_BITS |
-                                                  lease_word >> LEASE_BITS,
-                                       .generation = be_get32(uuid + 12)}};
+    struct sb_lock lock = {
+        id_word & LIMIT_ID, be_get32(uuid + 8), {.generation = be_get32(uuid + 12)}};
+    if (lock.lease < LETTER_LEASE_MIN) {
+        lock.origin.log_tag =
+            (uint32_t)(id_word >> ID_BITS) << TAG_LOW_BITS | lock.lease >> LEASE_BITS;
+        lock.lease &= LIMIT_DELIVERIES;
+    }
+    if (lock.lease == 0) /* which would match any holder */
+        lock.lease = RECEIPT_NONE;
+    return lock;
 }
 
 /* -- messages -------------------------------------------------------------------------------- */

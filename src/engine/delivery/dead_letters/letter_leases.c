@@ -13,7 +13,7 @@
 /* A token is random, so that it is unlikely to be valid again after a restart. It is never a delivery count, nor
  * UINT32_MAX, which stands for a malformed receipt. */
 static uint32_t new_token(struct engine *e) {
-    return UINT32_C(1) << 31 | (uint32_t)(rng_u64(&e->rng) >> 34);
+    return LETTER_LEASE_MIN | (uint32_t)(rng_u64(&e->rng) >> 34);
 }
 
 /* A change that is not an event of the letter's history. */
