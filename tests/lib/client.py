@@ -289,8 +289,7 @@ def check_problem(reply):
     """RFC 9457, and for 422 the errors."""
     assert reply.type() == "application/problem+json", (reply.status, reply.headers.items(), reply.body[:300])
     p = reply.json
-    optional = {"errors", "outbox_behind"} if reply.status == 404 else {"errors"}
-    assert set(p) - optional == {"type", "title", "status", "detail"}, p
+    assert {"type", "title", "status", "detail"} <= set(p) <= {"type", "title", "status", "detail", "errors"}, p
     assert p["type"] == "about:blank" and p["status"] == reply.status, p
     assert isinstance(p["title"], str) and p["title"] and isinstance(p["detail"], str) and p["detail"], p
     if reply.status == 422:

@@ -7,8 +7,6 @@
 struct call;
 struct connection;
 
-#define OUTBOX_WAIT_MS 3000
-
 /* A connection's. It lasts through the repetitions of one request. */
 struct outbox_wait {
     struct catch_up_waiter waiter; /* first; its ticket is 0 before the request's first attempt */

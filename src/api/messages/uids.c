@@ -44,21 +44,17 @@ static bool check_access(struct call *c, enum action action, const struct uid_ma
     return false;
 }
 
-static void put_outbox_behind(const struct call *c, struct json_writer *w) {
-    if (c->lagging_outbox.n > 0)
-        view_flag(w, "outbox_behind", true);
-}
-
+/* A header says that an outbox is behind, because the libraries recognize Nixie's problems by their exact members. */
 static void reply_not_found(struct call *c, enum err e, const char *reason) {
-    char detail[2 * LIMIT_QUEUE_NAME];
-    if (c->lagging_outbox.n > 0)
-        snprintf(detail, sizeof detail, "%s, but the source %.*s has not caught up with its outbox",
-                 reason, (int)c->lagging_outbox.n, (const char *)c->lagging_outbox.p);
-    struct json_writer w;
-    reply_begin_problem(&c->reply, &w, 404, problem_of(e).title,
-                        c->lagging_outbox.n > 0 ? detail : reason);
-    put_outbox_behind(c, &w);
-    json_end(&w, '}');
+    const struct span source = c->lagging_outbox;
+    if (source.n == 0) {
+        reply_problem(&c->reply, 404, problem_of(e).title, "%s", reason);
+        return;
+    }
+    reply_problem(&c->reply, 404, problem_of(e).title,
+                  "%s, but the source %.*s has not caught up with its outbox", reason,
+                  (int)source.n, (const char *)source.p);
+    reply_header_text(&c->reply, "Nixie-Outbox", "behind");
 }
 
 /* False when the reply is set. */
@@ -107,7 +103,8 @@ static bool show(struct call *c, const struct uid_match *match) {
     view_text(&w, "uid", c->key);
     view_text_or_null(&w, "outcome",
                       span_str(match->outcome != STATE_PENDING ? state_name(match->outcome) : ""));
-    put_outbox_behind(c, &w);
+    if (c->lagging_outbox.n > 0)
+        view_flag(&w, "outbox_behind", true);
     view_message_members(&m, VIEW_DETAIL, c->now, &w);
     story_write_refusal(call_engine(c), &m, &w);
     json_end(&w, '}');
@@ -276,20 +273,24 @@ static void cancel_all(struct call *c, const struct uid_matches *unfinished) {
     call_show(c, c->id);
 }
 
-static void cancel_known(struct call *c) {
+/* True if no stored message with the uid can run afterwards. */
+static bool cancel_stored(struct call *c) {
     struct uid_match newest;
     if (!find(c, &newest))
-        return;
+        return true;
     struct uid_matches unfinished;
     if (!engine_uid_find_unfinished(call_engine(c), c->queue, c->key, &unfinished)) {
         const struct problem p = problem_of(ERR_WRONG_STATE);
         reply_problem(&c->reply, p.status, p.title,
                       "too many messages share that uid: cancel them by id or with a filter");
-    } else if (unfinished.count == 0) {
-        refuse_cancellation(c, &newest);
-    } else {
-        cancel_all(c, &unfinished);
+        return false;
     }
+    if (unfinished.count == 0) {
+        refuse_cancellation(c, &newest);
+        return true;
+    }
+    cancel_all(c, &unfinished);
+    return c->reply.status == 200;
 }
 
 /* The replies that say whether a job with the uid can still run. */
@@ -322,14 +323,15 @@ void handle_uid_cancel(struct call *c) {
     char source[LIMIT_QUEUE_NAME + 1] = "";
     if (c->lagging_outbox.n > 0)
         memcpy(source, c->lagging_outbox.p, c->lagging_outbox.n);
-    cancel_known(c);
+    const bool is_none_left = cancel_stored(c);
     if (source[0] == '\0' || c->comes_again || !is_verdict(&c->reply))
         return;
     reply_problem(
         &c->reply, 503, "outbox behind",
-        "%s, but the source %s has not caught up with its outbox, which may hold a job with that uid; "
+        "%s; the source %s has not caught up with its outbox, which may hold such a job, so "
         "repeat the cancellation",
-        c->reply.status == 200 ? "the waiting messages were cancelled" : "no message was cancelled",
+        is_none_left ? "no stored message with that uid waits any more"
+                     : "a stored message with that uid cannot be cancelled",
         source);
     c->reply.retry_after_s = 1;
 }

@@ -241,8 +241,9 @@ static void release_batch(struct source_outbox *o) {
 
 /* O6. Call it before full queues are readmitted. */
 static void end_read(struct source_outbox *o, bool is_stored) {
-    tickets_settle(&o->tickets, is_stored, buf_span(&o->full_queues));
-    catch_up_notify(o->runner->service->sources);
+    const struct service *service = o->runner->service;
+    tickets_settle(&o->tickets, loop_now(service->loop), is_stored, buf_span(&o->full_queues));
+    catch_up_notify(service->sources);
 }
 
 /* Rows without an outcome stay in the table. */
@@ -464,8 +465,9 @@ static bool outbox_is_settling(void *reader) {
     return atomic_load(&o->is_deleting) || (!o->session.is_busy && o->batch.count > 0);
 }
 
-bool outbox_request_read(void *reader, struct span queue, uint64_t ticket) {
-    return tickets_request(&((struct source_outbox *)reader)->tickets, queue, ticket);
+enum catch_up_state outbox_request_read(void *reader, struct span queue, uint64_t ticket) {
+    struct source_outbox *o = reader;
+    return tickets_request(&o->tickets, loop_now(o->runner->service->loop), queue, ticket);
 }
 
 static void *outbox_new(struct runner *runner) {

@@ -15,8 +15,11 @@ static enum catch_up_state poll_source(struct sources *all, struct span name,
     if (r == NULL)
         return CATCH_UP_BEHIND;
     /* A closing runner may still have the definition that its successor replaces. */
-    if (!r->is_closing && outbox_request_read(r->reader, request->queue, request->ticket))
-        return CATCH_UP_DONE;
+    const enum catch_up_state state =
+        r->is_closing ? CATCH_UP_READING
+                      : outbox_request_read(r->reader, request->queue, request->ticket);
+    if (state != CATCH_UP_READING)
+        return state;
     const struct service *service = r->service;
     const bool is_stopped =
         r->is_paused || service->draining ||

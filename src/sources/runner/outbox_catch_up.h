@@ -6,6 +6,8 @@
 
 struct sources;
 
+#define CATCH_UP_WAIT_MS 3000
+
 struct catch_up_request {
     struct span queue;
     uint64_t ticket;  /* from catch_up_ticket */

@@ -2,8 +2,15 @@
 #pragma once
 
 #include "sources/postgres/table.h"
+#include "sources/runner/outbox_catch_up.h"
 
 #include <pthread.h>
+
+/* A queue that has refused a row at each complete read since a time of the loop's clock. */
+struct lagging_queue {
+    char name[LIMIT_QUEUE_NAME + 1];
+    int64_t since;
+};
 
 struct outbox_tickets {
     pthread_mutex_t lock;
@@ -16,9 +23,9 @@ struct outbox_tickets {
         complete; /* the same if that read has reached the end of the table, until it is settled; otherwise 0 */
 
     /* Only the loop writes these, while the thread does not run. */
-    uint64_t served;         /* for all queues */
-    uint64_t served_in_part; /* for all but `full_queues` */
-    struct buf full_queues;  /* struct full_queue */
+    uint64_t served;           /* for all queues */
+    uint64_t served_in_part;   /* for all but `lagging_queues` */
+    struct buf lagging_queues; /* struct lagging_queue */
 };
 
 void tickets_init(struct outbox_tickets *t);
@@ -35,7 +42,9 @@ bool tickets_have_progress(const struct outbox_tickets *t);
 
 /* The loop. */
 
-/* True if the ticket is served for the queue. Otherwise it requests a read. */
-bool tickets_request(struct outbox_tickets *t, struct span queue, uint64_t ticket);
+/* Requests a read, unless the ticket is served for the queue. CATCH_UP_BEHIND if a read for the ticket has found the queue full, as
+ * all others have for CATCH_UP_WAIT_MS. */
+enum catch_up_state tickets_request(struct outbox_tickets *t, int64_t now, struct span queue,
+                                    uint64_t ticket);
 /* Ends the last read. `is_stored`: all its rows are stored, except those for `full_queues`. */
-void tickets_settle(struct outbox_tickets *t, bool is_stored, struct span full_queues);
+void tickets_settle(struct outbox_tickets *t, int64_t now, bool is_stored, struct span full_queues);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "sources/postgres/table.h"
+#include "sources/runner/outbox_catch_up.h"
 #include "sources/runner/session.h"
 #include "sources/runner/sources.h"
 
@@ -77,7 +78,7 @@ struct service *sources_service(const struct sources *all);
 /* NULL if the source does not exist, or cannot run on this server. */
 const struct runner *sources_find_runner(const struct sources *all, struct span name);
 /* As tickets_request, for the `reader` of an outbox. */
-bool outbox_request_read(void *reader, struct span queue, uint64_t ticket);
+enum catch_up_state outbox_request_read(void *reader, struct span queue, uint64_t ticket);
 
 /* The runner that has this table_id, or NULL. */
 const struct runner *sources_find_reader(const struct sources *all, const char *table_id);

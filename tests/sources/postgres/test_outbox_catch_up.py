@@ -31,11 +31,15 @@ def cancel_when_possible(queue, uid):
     assert replies[-1].status == 200 or len(replies) > 1 and "is discarded" in replies[-1].json["detail"], replies
 
 
+def is_behind(reply):
+    return "outbox_behind" in reply.json or "Nixie-Outbox" in reply.headers
+
+
 def look_up(queue, uid):
     """Repeats the call only if the reply admits that it may be outdated."""
     replies = []
-    eventually(lambda: replies.append(queue.client.get(f"{queue.path}/uids/{uid}").json) or "outbox_behind" not in replies[-1])
-    return replies[-1]
+    eventually(lambda: replies.append(queue.client.get(f"{queue.path}/uids/{uid}")) or not is_behind(replies[-1]))
+    return replies[-1].json
 
 
 @contextlib.contextmanager
@@ -104,7 +108,7 @@ def assert_behind(shop, known):
     queue = shop.queue()
     assert queue.by_uid("a")["payload"] == known and queue.by_uid("a")["outbox_behind"] is True
     refusal = queue.cancel_uid("a", expect=503)
-    assert refusal["title"] == "outbox behind" and "were cancelled, but the source shop" in refusal["detail"]
+    assert refusal["title"] == "outbox behind" and "waits any more; the source shop" in refusal["detail"]
 
 
 def test_a_paused_source(shop):
@@ -116,10 +120,14 @@ def test_a_paused_source(shop):
     assert_behind(shop, "old")
     assert queue.by_uid("a")["outcome"] == "discarded"
     for name, title in ("orders", "no such message"), ("orders-new", "no such queue"):
-        unknown = shop.queue(name).by_uid("b", expect=404)
-        assert (unknown["title"], unknown["outbox_behind"]) == (title, True) and "the source shop" in unknown["detail"]
+        unknown = shop.client.get(f"/queues/{name}/uids/b")
+        assert (unknown.status, unknown.json["title"], unknown.headers["Nixie-Outbox"]) == (404, title, "behind")
+        assert set(unknown.json) == {"type", "title", "status", "detail"} and "the source shop" in unknown.json["detail"]
     for uid in "ab":
-        assert "no message was cancelled" in queue.cancel_uid(uid, expect=503)["detail"]
+        assert "waits any more" in queue.cancel_uid(uid, expect=503)["detail"]
+    queue.enqueue(uid="c")
+    queue.claim()
+    assert "cannot be cancelled" in queue.cancel_uid("c", expect=503)["detail"]
 
     assert b"may hold a newer message" in cli(shop, "outcome", "orders", "a").stderr.encode()
 
@@ -143,6 +151,16 @@ def test_a_full_queue_holds_back_only_its_own_calls(shop):
     assert look_up(shop.queue("orders-other"), "a")["payload"] == "other"
     assert_behind(shop, "old")
     assert look_up(shop.queue(), "a")["payload"] == "new"  # the cancellation has made room
+
+
+def test_calls_do_not_wait_for_a_queue_that_stays_full(shop):
+    """If each waited for three seconds, they would not end in time."""
+    queue, replies = shop.queue(), []
+    queue.put(max_messages=1)
+    for payload in "old", "new":
+        shop.database.insert(job("a", payload))
+    eventually(lambda: replies.append(queue.client.get(queue.path + "/uids/a")) or len(replies) == 100, 120)
+    assert all(map(is_behind, replies))
 
 
 def test_every_outbox_of_the_queue_is_read(shop, postgres):
