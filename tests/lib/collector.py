@@ -149,10 +149,10 @@ class QueueBrokerTests:
         nixie.wait(sent=2, lag=0)
         assert nixie.letters() == []
 
-    def test_a_falling_backlog_holds_a_sample_only_until_live_messages_arrive(self, nixie, broker):
+    def test_a_falling_backlog_holds_a_sample_until_the_messages_ahead_have_left(self, nixie, broker):
         broker.put(broker.dlq, ["letter"] * 2)
         nixie.collect(2, observe_seconds=3)
-        broker.put(broker.work, ["ahead"] * 300)
+        broker.put(broker.work, ["ahead"] * 400)
         path = f"/redrives/{nixie.redrive(topic=broker.work, sample=1)['id']}"
 
         def work(consumed, arrived):
@@ -165,7 +165,12 @@ class QueueBrokerTests:
         for _ in range(40):  # more than two periods
             assert work(1, 0)["sent"] == 1
 
-        broker.put(broker.work, ["live"] * 20)
+        broker.put(broker.work, ["live"] * 5)
+        time.sleep(1.5)
+        for _ in range(30):  # arrivals do not end the wait
+            assert work(5, 1)["sent"] == 1
+
+        broker.put(broker.work, ["live"] * 150)
         eventually(lambda: "no consumer" in nixie.call("GET", path)["waiting_for"], 120)
         for _ in range(20):
             assert work(0, 1)["sent"] == 1

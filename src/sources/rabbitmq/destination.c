@@ -361,7 +361,7 @@ static void conclude_from_depth(struct observation *o, const struct rabbit_reque
     const bool is_stalled =
         !o->has_depth_changed && (uint64_t)queue->messages <= cohort->destination->letters;
     if (queue->messages == 0 && queue->consumers > 0)
-        depth_note_empty(&o->depth);
+        depth_note(&o->depth, (struct depth_reading){0});
     if (queue->messages > 0)
         depth_conclude(&o->depth, queue->queue,
                        (struct depth_reading){.messages = queue->messages,
@@ -375,7 +375,22 @@ static void conclude_from_depth(struct observation *o, const struct rabbit_reque
             TEXT(queue->queue));
 }
 
-static void conclude(struct observation *o, const struct rabbit_client *c,
+struct depth_query {
+    struct rabbit_client *client;
+    struct span queue;
+    bool has_failed;
+};
+
+static bool read_depth(void *ctx, struct depth_reading *ret) {
+    struct depth_query *query = ctx;
+    struct rabbit_request queue = rabbit_count_request(query->queue);
+    query->has_failed = !rabbit_requests_run(query->client, &queue, 1);
+    *ret = (struct depth_reading){.messages = queue.messages, .waiting = queue.messages};
+    return !query->has_failed && !rabbit_queue_is_missing(&queue) && queue.messages >= 0;
+}
+
+/* False if the connection has failed. */
+static bool conclude(struct observation *o, struct rabbit_client *c,
                      const struct rabbit_request *queue, struct source_cohort *cohort) {
     const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
     o->has_had_consumer |= queue->consumers > 0;
@@ -390,6 +405,10 @@ static void conclude(struct observation *o, const struct rabbit_client *c,
                                TEXT(queue->queue));
     else
         rabbit_statistics_conclude(&o->statistics, c, queue->queue, queue->messages, cohort);
+    struct depth_query query = {.client = c, .queue = queue->queue};
+    if (cohort->evidence == EVIDENCE_BEHIND && !rabbit_has_management(c->context->config))
+        depth_follow(&o->depth, read_depth, &query);
+    return !query.has_failed;
 }
 
 /* A busy wait queue is never empty. If its time to live is unknown, a departure ends the wait. */
@@ -478,8 +497,8 @@ bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort
                                queue.error);
     else if (o->next[0] != '\0' && !o->has_left_wait_queue)
         follow_wait_queue(o, &queue, cohort);
-    else
-        conclude(o, c, &queue, cohort);
+    else if (!conclude(o, c, &queue, cohort))
+        return false;
     allow_for_delayed_retries(o, queue.queue, cohort);
     const bool has_left =
         cohort->evidence == EVIDENCE_PROVEN || cohort->evidence == EVIDENCE_ACTIVE;

@@ -53,6 +53,9 @@ static void update_goal(struct rabbit_statistics *s, const struct figures *f) {
     const int64_t ahead = s->first_ready > 0 ? MIN(f->ready, s->first_ready) : f->ready;
     if (s->goal == 0 || f->deliveries < s->deliveries)
         s->goal = f->first_deliveries + ahead;
+    else if (f->ready >
+             0) /* a purge, an expiry or a length limit removes messages without a delivery */
+        s->goal = MIN(s->goal, f->first_deliveries + f->ready);
     s->deliveries = f->deliveries;
     s->is_behind = f->deliveries > 0 && settled_count(f) < s->goal;
 }

@@ -269,7 +269,7 @@ static void observe_by_counting(struct bus_writer *w, struct source_cohort *coho
     const struct bus_settings now = bus_settings_get(&w->admin, span_str(watch->path));
     const bool is_current = clock_awake_ms() >= watch->started_at + COUNT_LAG_MS;
     if (now.is_known && now.active == 0 && is_current)
-        depth_note_empty(&watch->depth);
+        depth_note(&watch->depth, (struct depth_reading){0});
     if (!now.is_known || now.active < 0)
         conclude(cohort, EVIDENCE_UNAVAILABLE,
                  "is partitioned, and its messages cannot be counted: ", w->admin.error);

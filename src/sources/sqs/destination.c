@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 /* -- the check before a send ----------------------------------------------------------------- */
 
@@ -218,7 +217,7 @@ static void conclude(struct observation *o, struct source_cohort *cohort) {
     const int64_t highest = highest_recent_depth(o, a->messages);
     cohort->depth = elapsed_ms >= o->lag_ms ? (uint64_t)MAX(highest, 0) : 0;
     if (elapsed_ms >= o->lag_ms && a->messages == 0)
-        depth_note_empty(&o->depth);
+        depth_note(&o->depth, reading_of(a));
     if (q->error[0] != '\0' || a->messages < 0)
         source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
                                "the depth of the queue %s is unknown (%s)", q->name,
@@ -238,17 +237,16 @@ static void conclude(struct observation *o, struct source_cohort *cohort) {
     cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : a->retry_ms;
 }
 
-/* Between two regular readings, the departures can hide every arrival. */
-static void look_for_arrivals(struct sqs_writer *w, struct observation *o) {
-    enum { EXTRA_READINGS = 5, PAUSE_US = 10000 };
-    struct sqs_queue q = o->queue;
-    for (int i = 0; i < EXTRA_READINGS && !o->depth.has_risen; i++) {
-        (void)usleep(PAUSE_US);
-        sqs_queues_describe(w->client, &q, 1);
-        if (q.error[0] != '\0' || q.attributes.messages <= 0)
-            return;
-        depth_note(&o->depth, reading_of(&q.attributes));
-    }
+struct depth_query {
+    struct sqs_client *client;
+    struct sqs_queue queue;
+};
+
+static bool read_depth(void *ctx, struct depth_reading *ret) {
+    struct depth_query *query = ctx;
+    sqs_queues_describe(query->client, &query->queue, 1);
+    *ret = reading_of(&query->queue.attributes);
+    return query->queue.error[0] == '\0' && ret->messages >= 0;
 }
 
 bool sqs_observe(void *writer, struct source_cohort *cohort) {
@@ -261,7 +259,8 @@ bool sqs_observe(void *writer, struct source_cohort *cohort) {
     if (q->error[0] != '\0' && q->failure == SQS_TRANSIENT)
         return source_fail(w->context, "%s", q->error);
     conclude(o, cohort);
-    if (cohort->evidence == EVIDENCE_BEHIND)
-        look_for_arrivals(w, o);
+    /* The counts of AWS are approximate, and their noise would add up as departures. */
+    if (cohort->evidence == EVIDENCE_BEHIND && !sqs_is_aws(w->context))
+        depth_follow(&o->depth, read_depth, &(struct depth_query){w->client, *q});
     return true;
 }

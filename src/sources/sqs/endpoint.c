@@ -56,8 +56,12 @@ bool sqs_endpoint_read(struct source_context *context, struct sqs_endpoint *e) {
     return read_region(context, e);
 }
 
+bool sqs_is_aws(struct source_context *context) {
+    struct sqs_endpoint endpoint;
+    return sqs_endpoint_read(context, &endpoint) && endpoint.is_aws;
+}
+
 int64_t sqs_count_lag_ms(struct source_context *context) {
     enum { AWS_LAG_MS = 60000, LAG_MS = 5000 };
-    struct sqs_endpoint endpoint;
-    return sqs_endpoint_read(context, &endpoint) && endpoint.is_aws ? AWS_LAG_MS : LAG_MS;
+    return sqs_is_aws(context) ? AWS_LAG_MS : LAG_MS;
 }

@@ -11,5 +11,6 @@ struct sqs_endpoint {
 
 /* Reads the URL and the option `region`. False after source_fail(). */
 bool sqs_endpoint_read(struct source_context *context, struct sqs_endpoint *e);
+bool sqs_is_aws(struct source_context *context);
 /* The time until a queue's counts are taken to include a sent letter. */
 int64_t sqs_count_lag_ms(struct source_context *context);

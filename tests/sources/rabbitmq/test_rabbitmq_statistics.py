@@ -85,3 +85,22 @@ def test_statistics_count_although_the_api_failed_at_the_first_reading(nixie, br
     broker.channel.basic_ack(method.delivery_tag)
     broker.channel.tx_commit()
     await_reason("has taken the sample")
+
+
+def test_purged_messages_are_no_longer_ahead_of_the_sample(nixie, broker):
+    broker.put(broker.dlq, ["letter"] * 2)
+    nixie.collect(2, observe_seconds=6)
+    broker.put(broker.work, ["ahead"] * 10_000)
+    worker = broker.connection.channel()
+    worker.basic_qos(prefetch_count=1)
+    deliveries = worker.consume(broker.work, inactivity_timeout=60)
+    path = f"/redrives/{nixie.redrive(topic=broker.work, sample=1)['id']}"
+
+    def work():
+        broker.put(broker.work, ["live"] * 2)
+        worker.basic_ack(next(deliveries)[0].delivery_tag)
+        time.sleep(0.05)
+        return nixie.call("GET", path)
+    eventually(lambda: "have not acknowledged" in str(work()["waiting_for"]), 120)
+    broker.channel.queue_purge(broker.work)
+    eventually(lambda: work()["sent"] == 2, 120)
