@@ -66,9 +66,10 @@ static void update_lagging(struct outbox_tickets *t, int64_t now, struct span fu
     struct buf updated = {.max = SIZE_MAX};
     const struct full_queue *queues = (const void *)full_queues.p;
     for (size_t i = 0; i < full_queues.n / sizeof *queues; i++) {
-        const struct lagging_queue *known = find_lagging(t, span_str(queues[i].name));
-        struct lagging_queue queue = {.since = known ? known->since : now};
+        struct lagging_queue queue;
         memcpy(queue.name, queues[i].name, sizeof queue.name);
+        const struct lagging_queue *known = find_lagging(t, span_str(queue.name));
+        queue.since = known ? known->since : now;
         buf_add(&updated, &queue, sizeof queue);
     }
     buf_release(&t->lagging_queues);
