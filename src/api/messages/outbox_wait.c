@@ -33,7 +33,8 @@ bool call_await_outboxes(struct call *c) {
     struct catch_up_request *request = &c->outbox_wait->waiter.request;
     if (request->ticket == 0) {
         request->ticket = catch_up_ticket(sources);
-        request->deadline = loop_now(c->service->loop) + CATCH_UP_WAIT_MS;
+        c->outbox_wait->started_at = loop_now(c->service->loop);
+        request->deadline = c->outbox_wait->started_at + CATCH_UP_WAIT_MS;
     }
     request->queue = c->queue;
     const struct catch_up_status status = catch_up_poll(sources, request);
@@ -45,8 +46,11 @@ bool call_await_outboxes(struct call *c) {
 }
 
 int64_t call_outbox_wait_ms(const struct call *c) {
-    return loop_now(c->service->loop) -
-           (c->outbox_wait->waiter.request.deadline - CATCH_UP_WAIT_MS);
+    return loop_now(c->service->loop) - c->outbox_wait->started_at;
+}
+
+uint64_t call_lagging_ticket(const struct call *c) {
+    return c->lagging_outbox.n > 0 ? c->outbox_wait->waiter.request.ticket : 0;
 }
 
 void outbox_wait_reset(struct outbox_wait *w) {

@@ -13,6 +13,7 @@ struct outbox_wait {
     struct loop_timer timer;       /* initialized at the first wait */
     struct connection *connection;
     struct buf queue;
+    int64_t started_at; /* of the request's first attempt */
 };
 
 /* Call it when the request has ended. */
@@ -23,3 +24,5 @@ void outbox_wait_release(struct outbox_wait *w);
 bool call_await_outboxes(struct call *c) MUST_CHECK;
 /* How long ago the request first came to that function. */
 int64_t call_outbox_wait_ms(const struct call *c);
+/* The ticket that an outbox has not reached within the wait, or 0 if none lags. */
+uint64_t call_lagging_ticket(const struct call *c);

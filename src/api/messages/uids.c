@@ -211,7 +211,7 @@ static void wait_for_outcome(struct call *c, int64_t wait_ms) {
         .watch.changed = on_changed,
         .later = {.closed = on_closed, .drain = on_drain, .ends_with_peer = true},
         .memory.wake = on_memory,
-        .outbox_ticket = c->lagging_outbox.n > 0 ? c->outbox_wait->waiter.request.ticket : 0,
+        .outbox_ticket = call_lagging_ticket(c),
         .api = c->api,
         .connection = c->connection,
         .principal = c->principal,

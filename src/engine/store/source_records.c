@@ -52,3 +52,20 @@ struct letter_destination letter_destination_of(struct engine *e, const struct s
 bool letter_is_collected(struct engine *e, const struct slot *s) {
     return letter_destination_of(e, s).is_outbound;
 }
+
+enum err emit_source_records(struct engine *e, enum log_use use,
+                             const struct record_source *records, size_t count,
+                             const struct audit_entry *entry) {
+    size_t bytes = entry ? audit_bytes(entry) : 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += source_bytes(&records[i]);
+    if (!log_has_room(e->log, use, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    if (entry)
+        append_audit(e, entry);
+    for (size_t i = 0; i < count; i++)
+        append_source(e, &records[i]);
+    log_frame_end(e->log);
+    return OK;
+}

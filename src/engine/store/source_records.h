@@ -14,3 +14,7 @@ bool source_is_outbox(const struct json *definition);
 
 size_t source_bytes(const struct record_source *r);
 void append_source(struct engine *e, const struct record_source *r);
+/* One frame. `entry` may be NULL. */
+enum err emit_source_records(struct engine *e, enum log_use use,
+                             const struct record_source *records, size_t count,
+                             const struct audit_entry *entry);

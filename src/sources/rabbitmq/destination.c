@@ -353,6 +353,12 @@ static bool start_observation(struct rabbit_client *c, const struct source_desti
     return ok;
 }
 
+/* AMQP counts only the waiting messages. */
+static struct depth_reading reading_of(const struct rabbit_request *queue, bool has_consumer) {
+    return (struct depth_reading){
+        .messages = queue->messages, .waiting = queue->messages, .has_consumer = has_consumer};
+}
+
 /* Without the unacknowledged messages, there is no proof. */
 static void conclude_from_depth(struct observation *o, const struct rabbit_request *queue,
                                 struct source_cohort *cohort) {
@@ -364,10 +370,7 @@ static void conclude_from_depth(struct observation *o, const struct rabbit_reque
         depth_note(&o->depth, (struct depth_reading){0});
     if (queue->messages > 0)
         depth_conclude(&o->depth, queue->queue,
-                       (struct depth_reading){.messages = queue->messages,
-                                              .waiting = queue->messages,
-                                              .has_consumer = queue->consumers > 0 && !is_stalled},
-                       cohort);
+                       reading_of(queue, queue->consumers > 0 && !is_stalled), cohort);
     else
         source_cohort_conclude(
             cohort, EVIDENCE_ACTIVE,
@@ -375,17 +378,17 @@ static void conclude_from_depth(struct observation *o, const struct rabbit_reque
             TEXT(queue->queue));
 }
 
-struct depth_query {
+struct rabbit_depth_query {
     struct rabbit_client *client;
     struct span queue;
     bool has_failed;
 };
 
-static bool read_depth(void *ctx, struct depth_reading *ret) {
-    struct depth_query *query = ctx;
+static bool read_rabbit_depth(void *ctx, struct depth_reading *ret) {
+    struct rabbit_depth_query *query = ctx;
     struct rabbit_request queue = rabbit_count_request(query->queue);
     query->has_failed = !rabbit_requests_run(query->client, &queue, 1);
-    *ret = (struct depth_reading){.messages = queue.messages, .waiting = queue.messages};
+    *ret = reading_of(&queue, false);
     return !query->has_failed && !rabbit_queue_is_missing(&queue) && queue.messages >= 0;
 }
 
@@ -405,9 +408,9 @@ static bool conclude(struct observation *o, struct rabbit_client *c,
                                TEXT(queue->queue));
     else
         rabbit_statistics_conclude(&o->statistics, c, queue->queue, queue->messages, cohort);
-    struct depth_query query = {.client = c, .queue = queue->queue};
+    struct rabbit_depth_query query = {.client = c, .queue = queue->queue};
     if (cohort->evidence == EVIDENCE_BEHIND && !rabbit_has_management(c->context->config))
-        depth_follow(&o->depth, read_depth, &query);
+        depth_follow(&o->depth, read_rabbit_depth, &query);
     return !query.has_failed;
 }
 

@@ -237,13 +237,13 @@ static void conclude(struct observation *o, struct source_cohort *cohort) {
     cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : a->retry_ms;
 }
 
-struct depth_query {
+struct sqs_depth_query {
     struct sqs_client *client;
     struct sqs_queue queue;
 };
 
-static bool read_depth(void *ctx, struct depth_reading *ret) {
-    struct depth_query *query = ctx;
+static bool read_sqs_depth(void *ctx, struct depth_reading *ret) {
+    struct sqs_depth_query *query = ctx;
     sqs_queues_describe(query->client, &query->queue, 1);
     *ret = reading_of(&query->queue.attributes);
     return query->queue.error[0] == '\0' && ret->messages >= 0;
@@ -261,6 +261,6 @@ bool sqs_observe(void *writer, struct source_cohort *cohort) {
     conclude(o, cohort);
     /* The counts of AWS are approximate, and their noise would add up as departures. */
     if (cohort->evidence == EVIDENCE_BEHIND && !sqs_is_aws(w->context))
-        depth_follow(&o->depth, read_depth, &(struct depth_query){w->client, *q});
+        depth_follow(&o->depth, read_sqs_depth, &(struct sqs_depth_query){w->client, *q});
     return true;
 }

@@ -44,12 +44,7 @@ static enum err write_mark(struct engine *e, struct span source, const char *nam
         return ERR_OLD_NODE;
     const struct record_source r = {SOURCE_ENTRY_COLLECTED, source, span_str(name),
                                     span_str(value)};
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, source_bytes(&r)))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, source_bytes(&r));
-    append_source(e, &r);
-    log_frame_end(e->log);
-    return OK;
+    return emit_source_records(e, LOG_USE_ACCEPT, &r, 1, NULL);
 }
 
 bool engine_source_queue_at(const struct engine *e, struct span name, size_t index,

@@ -16,23 +16,6 @@
 
 enum { CURSOR_BYTES = 16, REMOVAL_BYTES = 16 };
 
-/* One frame. `entry` may be NULL. */
-static enum err emit(struct engine *e, enum log_use use, const struct record_source *records,
-                     size_t count, const struct audit_entry *entry) {
-    size_t bytes = entry ? audit_bytes(entry) : 0;
-    for (size_t i = 0; i < count; i++)
-        bytes += source_bytes(&records[i]);
-    if (!log_has_room(e->log, use, bytes))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, bytes);
-    if (entry)
-        append_audit(e, entry);
-    for (size_t i = 0; i < count; i++)
-        append_source(e, &records[i]);
-    log_frame_end(e->log);
-    return OK;
-}
-
 /* -- reading --------------------------------------------------------------------------------- */
 
 bool engine_source_position(const struct engine *e, struct span name, size_t index,
@@ -80,7 +63,9 @@ struct letter_place engine_write_back_cursor(const struct engine *e, struct span
 enum err engine_write_back_advance(struct engine *e, struct span name, struct letter_place cursor) {
     uint8_t value[CURSOR_BYTES];
     const struct record_source r = cursor_record(name, cursor, value);
-    return source_entry_find(&e->st.sources, &r) ? emit(e, LOG_USE_SETTLE, &r, 1, NULL) : OK;
+    return source_entry_find(&e->st.sources, &r)
+               ? emit_source_records(e, LOG_USE_SETTLE, &r, 1, NULL)
+               : OK;
 }
 
 /* -- changing -------------------------------------------------------------------------------- */
@@ -175,7 +160,7 @@ static enum err put_source(struct engine *e, int64_t now, const struct source_pu
         records[count].value.n = 0;
     count += wrote_back != put->writes_back;
     struct audit_entry entry = audit_entry_of(now, put->name, act, old ? "changed" : "added");
-    return emit(e, LOG_USE_OPTIONAL, records, count, &entry);
+    return emit_source_records(e, LOG_USE_OPTIONAL, records, count, &entry);
 }
 
 enum err engine_source_put(struct engine *e, int64_t now, const struct source_put *put,
@@ -197,7 +182,7 @@ enum err engine_source_pause(struct engine *e, int64_t now, struct span name, bo
         return OK;
     const struct audit_entry entry =
         audit_entry_of(now, name, act, is_paused ? "paused" : "resumed");
-    return emit(e, LOG_USE_SETTLE, &r, 1, &entry);
+    return emit_source_records(e, LOG_USE_SETTLE, &r, 1, &entry);
 }
 
 enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
@@ -218,7 +203,7 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
     if (q && has_progress && log_allows_format(e->log, 4))
         r = removal_record(q, source_definition(e, name)->definition, value);
     const struct audit_entry entry = audit_entry_of(now, name, act, "removed");
-    return emit(e, LOG_USE_REMOVE, &r, 1, &entry);
+    return emit_source_records(e, LOG_USE_REMOVE, &r, 1, &entry);
 }
 
 enum err engine_source_withdraw(struct engine *e, int64_t now, struct span name,
