@@ -6,7 +6,10 @@
 #include "diagnosis/fingerprint/bundle.h"
 #include "diagnosis/fingerprint/title.h"
 #include "diagnosis/fingerprint/validation.h"
+#include "model/content/mask.h"
 #include "model/stacktrace/trace.h"
+
+#include <strings.h>
 
 enum {
     FRAMES_HASHED = 5,
@@ -135,18 +138,23 @@ static bool is_named(struct span type, struct span name) {
            (start == 0 || !is_word(type.p[start - 1]));
 }
 
+/* The engine stores "unknown error" for a failure without a message. */
+static bool lacks_message(const struct failure_cause *c) {
+    return c->message.n == 0 || span_equal_str(c->message, "unknown error");
+}
+
 /* The reported class and message take precedence if they are those of the root cause. */
 static void set_root(struct failure_cause *c, const struct trace *t) {
     const struct trace_exception *root = trace_root(t);
-    const bool lacks_message = c->message.n == 0 || span_equal_str(c->message, "unknown error");
-    if (lacks_message && t->language == TRACE_RUBY && root->message.n > 0)
+    const bool needs_message = lacks_message(c);
+    if (needs_message && t->language == TRACE_RUBY && root->message.n > 0)
         c->message = root->message; /* its loggers may leave out the class */
     const bool is_vague = t->language == TRACE_NODE && span_equal_str(root->type, "error");
     if (root->type.n == 0 || (is_vague && t->count == 1 && span_ends_with(c->type, "Error")))
         return;
     const bool is_reported =
         c->type.n > 0 && (is_named(root->type, c->type) || is_named(c->type, root->type));
-    if (!is_reported || t->count > 1 || lacks_message)
+    if (!is_reported || t->count > 1 || needs_message)
         c->message = root->message;
     if (!is_reported)
         c->type = root->type;
@@ -181,6 +189,73 @@ static struct span task_label(struct span detail) {
     while (end < detail.n && detail.p[end] > ' ' && detail.p[end] != ']')
         end++;
     return span_of(detail.p + start, end < detail.n && detail.p[end] == '\n' ? end - start : 0);
+}
+
+static struct span shown_detail(const struct failure_facts *f) {
+    return f->masked_detail.n > 0 ? f->masked_detail : f->detail;
+}
+
+/* For a failure whose message is only in its detail, but in no exception there. `t` is NULL if that is no trace. */
+static void set_message_from_detail(struct failure_cause *c, struct span detail,
+                                    const struct trace *t) {
+    if (!lacks_message(c) || (t != NULL && trace_root(t)->type.n > 0))
+        return;
+    const struct span text = trace_leading_text(t != NULL ? t->text : detail);
+    if (text.n > 0 && !span_equal_str(text, MASK_PLACEHOLDER))
+        c->message = text;
+}
+
+static bool is_masked(const struct failure_facts *f, struct span host) {
+    for (size_t i = 0; i + host.n <= f->masked_values.n; i++)
+        if (strncasecmp((const char *)f->masked_values.p + i, (const char *)host.p, host.n) == 0)
+            return true;
+    return false;
+}
+
+/* Often only a wrapper names the host. The outermost one knows it by its name, where the root cause has an address. */
+static void set_host(const struct failure_facts *f, const struct trace *t,
+                     struct failure_cause *c) {
+    struct span host = host_find(f->error);
+    for (size_t i = t != NULL ? t->count : 0; i-- > 0 && host.n == 0;)
+        host = host_find(t->chain[i].message);
+    if (host.n == 0 && c->message.p != f->error.p)
+        host = host_find(c->message);
+    if (host.n > 0 && !is_masked(f, host))
+        c->host = keep_text(host, c->host_bytes, sizeof c->host_bytes);
+}
+
+/* The hash takes the form of a code, so that no variable is learned from it, but the limit on the groups of a site applies. */
+static uint64_t write_validation_pattern(const struct validation *v, struct buf *pattern) {
+    uint8_t bytes[PATTERN_BYTES_MAX];
+    struct buf words = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
+    const uint64_t codes = pattern_write(v->free_text, false, &words);
+    buf_add_byte(pattern, '=');
+    buf_add_u64(pattern, v->hash);
+    buf_add_str(pattern, words.n > 0 ? " " : "");
+    buf_add_span(pattern, span_cut_utf8(buf_span(&words), pattern->max - pattern->n));
+    return codes;
+}
+
+/* Keeps the message, writes its pattern, and returns its part of the site. */
+static uint64_t read_message(struct failure_cause *c, bool is_minified, bool is_legacy) {
+    struct buf pattern = {
+        .p = c->pattern_bytes, .cap = PATTERN_BYTES_MAX, .max = PATTERN_BYTES_MAX};
+    struct validation validation;
+    c->is_summary = !is_legacy && validation_reduce(c->message, &validation);
+    c->message = keep_text(c->is_summary ? validation.summary : c->message, c->message_bytes,
+                           sizeof c->message_bytes);
+    uint64_t hash;
+    if (c->is_summary) {
+        hash = write_validation_pattern(&validation, &pattern);
+    } else {
+        uint8_t stable[FINGERPRINT_MESSAGE_MAX];
+        const struct span message =
+            is_minified ? bundle_stable_message(c->message, stable) : c->message;
+        hash = pattern_write(message, cause_quotes_names(c), &pattern) +
+               (is_legacy ? 0 : validation_hash_field(message));
+    }
+    c->signature.pattern = buf_span(&pattern);
+    return hash;
 }
 
 static bool parse(const struct failure_facts *f, struct span text, bool is_legacy,
@@ -223,36 +298,32 @@ static void read_cause(const struct failure_facts *f, bool is_legacy, struct fai
     const uint64_t frames =
         is_parsed ? hash_frames(&t, is_legacy, &c->signature.lines) + hash_statement(&t) : 0;
     c->has_trace = frames != 0;
-    if (is_parsed && (f->masked_detail.n == 0 || parse(f, f->masked_detail, is_legacy, &t))) {
-        if (trace_culprit(&t) != NULL)
-            set_culprit(c, trace_culprit(&t));
-        if (!is_explicit)
-            set_root(c, &t);
-    }
+    const bool is_shown =
+        is_parsed && (f->masked_detail.n == 0 || parse(f, f->masked_detail, is_legacy, &t));
+    if (is_shown && trace_culprit(&t) != NULL)
+        set_culprit(c, trace_culprit(&t));
+    if (is_shown && !is_explicit)
+        set_root(c, &t);
+    if (!is_legacy && !is_explicit)
+        set_message_from_detail(c, shown_detail(f), is_shown ? &t : NULL);
+    set_host(f, is_shown ? &t : NULL, c);
     if (is_explicit) {
         c->signature.lines = 0;
         c->key = fingerprint_v1(f);
         return;
     }
-    c->message = keep_text(c->message, c->message_bytes, sizeof c->message_bytes);
-    uint8_t stable[FINGERPRINT_MESSAGE_MAX];
-    const struct span message =
-        is_minified ? bundle_stable_message(c->message, stable) : c->message;
-    struct buf pattern = {
-        .p = c->pattern_bytes, .cap = PATTERN_BYTES_MAX, .max = PATTERN_BYTES_MAX};
     const struct span handler = f->handler.n > 0 ? f->handler : task_label(f->detail);
-    const struct site_parts parts = {
-        .message = pattern_write(message, cause_quotes_names(c), &pattern) +
-                   (is_legacy ? 0 : validation_hash_field(message)),
-        .frames = frames,
-        .handler = f->candidates + (handler.n > 0 ? hash64(handler, 0) : 0)};
+    const struct site_parts parts = {.message = read_message(c, is_minified, is_legacy),
+                                     .frames = frames,
+                                     .handler =
+                                         f->candidates + (handler.n > 0 ? hash64(handler, 0) : 0)};
+    c->host.n = c->is_summary ? 0 : c->host.n; /* it would come from the invalid input */
     c->handler = keep_text(handler, c->handler_bytes, sizeof c->handler_bytes);
     c->signature.site = hash_site(f, c->type, parts, f->reason);
     if (is_legacy)
         c->signature.site |= CAUSE_SITE_LEGACY;
     else
         set_limit_sites(f, parts, c);
-    c->signature.pattern = buf_span(&pattern);
     c->type = keep_text(c->type, c->type_bytes, sizeof c->type_bytes);
     set_key(c);
 }
@@ -283,8 +354,12 @@ uint64_t failure_hash(const struct failure_facts *f) {
 static uint64_t hash_message(struct span message, bool quotes_are_names, uint64_t seed) {
     uint8_t bytes[PATTERN_BYTES_MAX];
     struct buf pattern = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
-    message = span_cut_utf8(message, FINGERPRINT_MESSAGE_MAX);
-    seed += pattern_write(message, quotes_are_names, &pattern) + validation_hash_field(message);
+    struct validation validation;
+    if (validation_reduce(message, &validation))
+        seed += write_validation_pattern(&validation, &pattern);
+    else
+        seed += pattern_write(message, quotes_are_names, &pattern) +
+                validation_hash_field(span_cut_utf8(message, FINGERPRINT_MESSAGE_MAX));
     return hash64(buf_span(&pattern), seed);
 }
 
@@ -304,7 +379,7 @@ static uint64_t hash_heading(struct span line, struct span error, uint64_t seed)
 }
 
 uint64_t failure_shape_hash(const struct failure_facts *f) {
-    const struct span detail = f->masked_detail.n > 0 ? f->masked_detail : f->detail;
+    const struct span detail = shown_detail(f);
     uint64_t hash = hash64(f->queue, hash64(f->fingerprint, hash64(f->error_class, f->reason)));
     hash = hash_message(f->error,
                         names_key_error(f->error_class) || names_key_error(f->error) ||

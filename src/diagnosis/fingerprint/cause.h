@@ -6,6 +6,7 @@
 #pragma once
 
 #include "diagnosis/fingerprint/fingerprint.h"
+#include "diagnosis/fingerprint/host.h"
 #include "diagnosis/fingerprint/pattern.h"
 
 #define CAUSE_CULPRIT_MAX 160
@@ -31,11 +32,13 @@ struct failure_cause {
     uint64_t limit_sites[REASON_COUNT];
     bool has_trace;
     struct span type, message; /* of the root cause */
+    bool is_summary;           /* the message is the summary of a validation error (validation.h) */
+    struct span host;          /* of a network failure, or empty */
     struct span culprit;       /* "function (file)" of the innermost application frame, or empty */
     uint32_t culprit_line;     /* 0 if unknown */
     struct span fallback_title;
     struct span handler; /* as in the facts */
-    uint8_t handler_bytes[FINGERPRINT_TITLE_MAX / 2];
+    uint8_t handler_bytes[FINGERPRINT_TITLE_MAX / 2], host_bytes[HOST_BYTES_MAX];
     uint8_t pattern_bytes[PATTERN_BYTES_MAX], culprit_bytes[CAUSE_CULPRIT_MAX];
     uint8_t type_bytes[FINGERPRINT_TITLE_MAX], message_bytes[FINGERPRINT_MESSAGE_MAX];
 };
@@ -75,12 +78,15 @@ bool cause_search_finish(struct cause_search *s);
 
 /* Each replaces `out` with one line of at most FINGERPRINT_TITLE_MAX bytes. */
 
-/* "Type: message", with placeholders for sensitive values, or with `hides_values` for all. */
+/* "Type: message [host NAME]", with placeholders for sensitive values, or with `hides_values` for all and without the host. */
 void cause_title(const struct failure_cause *c, bool hides_values, struct buf *out);
-/* `title` with placeholders for the values that `c` does not share. With `is_variable`, words that differ
+/* `title` with placeholders for the values that `c` does not share, and without a host that it does not share. With `is_variable`, words that differ
  * become "<*>". `title` must not point into `out`. */
 void cause_title_merge(const struct failure_cause *c, struct span title, bool is_variable,
                        struct buf *out);
+
+/* Adds the host of `c` to a title that names no other one, unless it names that host already. */
+void cause_title_add_host(const struct failure_cause *c, struct buf *title);
 
 /* True if the messages of this exception type consist of a quoted key. */
 bool cause_quotes_names(const struct failure_cause *c);

@@ -34,6 +34,7 @@ struct failure_facts {
     struct span fingerprint; /* the worker's own, or empty */
     struct span error_class, error, detail;
     struct span masked_detail;       /* set if a mask hides part of the detail */
+    struct span masked_values;       /* the values that masks hide, joined; they change no key */
     const struct json *frame_rules;  /* the queue's `application_frames`, or NULL */
     struct frame_cache *frame_cache; /* or NULL; it changes no result */
     struct span handler;             /* of a parked letter, as "header.NAME=VALUE"; or empty */

@@ -142,6 +142,25 @@ static bool is_code(const struct lexer *l, struct span text) {
            (l->at == 0 && text.p[0] == 'E' && digits + 1 == text.n);
 }
 
+/* -- constraints ------------------------------------------------------------------------------- */
+
+/* True if `text`, which begins here, is the name of a database's constraint. Frameworks generate those, so they look like IDs.
+ * constraint "UQ_1a2b", constraint [uk_1a2b], constraint failed: CHK_1a2b, unique index 'IX_1a2b', Duplicate entry '7' for key 'IDX_1a2b' */
+static bool is_constraint_name(const struct lexer *l, struct span text, bool is_quoted) {
+    const struct span word = l->previous.text;
+    if (text.n == 0 || text.n > NAME_BYTES_MAX || has_byte(text, ' ') || has_byte(text, '@'))
+        return false;
+    if (span_equal_str(word, "failed") && span_equal_str(l->before, "constraint"))
+        return is_letter(text.p[0]) && byte_at(l->text, l->at - 2) == ':';
+    if (word.n == strlen("constraint") && span_starts_with_nocase(word, "constraint"))
+        return follows(l, WORDS_BEFORE_NAME) &&
+               (is_quoted || (is_letter(text.p[0]) && is_one_of(byte_before(l), "[(")));
+    if (span_equal_str(word, "index"))
+        return is_quoted && span_equal_str(l->before, "unique");
+    return is_quoted && span_equal_str(word, "key") && span_equal_str(l->before, "for") &&
+           memmem(l->text.p, l->at, "Duplicate entry ", strlen("Duplicate entry ")) != NULL;
+}
+
 /* -- quotations -------------------------------------------------------------------------------- */
 
 static const struct {
@@ -197,6 +216,8 @@ static struct lexeme classify_quotation(struct lexer *l, struct span inside, siz
         l->nested_end = l->at + open + inside.n;
         return lexeme(l, LEXEME_SEPARATOR, open);
     }
+    if (is_constraint_name(l, inside, true))
+        return lexeme(l, LEXEME_NAME, n);
     if (may_be_name(inside) &&
         (l->quotes_are_names || follows(l, WORDS_BEFORE_NAME) || text_follows_name(rest) ||
          word_is(inside, WORDS_TYPES) || is_field_name(inside) ||
@@ -346,6 +367,8 @@ static struct lexeme read_word(struct lexer *l) {
     const size_t digits = count_of(s, is_digit), port = port_bytes(rest_after(l, s.n));
     if (digits > 0 && is_code(l, s))
         return lexeme(l, LEXEME_CODE, s.n);
+    if (digits > 0 && is_constraint_name(l, s, false))
+        return lexeme(l, LEXEME_NAME, s.n);
     if (number == s.n)
         return sensitive(value(l, "<n>", s.n), digits >= SECRET_BYTES_MIN - 3);
     if (is_host(l, s, port))

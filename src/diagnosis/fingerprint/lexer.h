@@ -20,6 +20,12 @@ struct lexeme {
     bool is_sensitive; /* may identify a person or hold a credential */
 };
 
+/* True for a value that no title shows. A long one would crowd out the message. */
+static inline bool lexeme_is_always_hidden(const struct lexeme *x) {
+    enum { VALUE_BYTES_MAX = 64 };
+    return x->kind == LEXEME_VALUE && (x->is_sensitive || x->text.n > VALUE_BYTES_MAX);
+}
+
 struct lexer {
     struct span text;
     size_t at;

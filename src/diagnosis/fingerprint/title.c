@@ -6,10 +6,9 @@
 #include "diagnosis/fingerprint/lexer.h"
 #include "model/content/quotes.h"
 
-enum {
-    VALUE_BYTES_MAX = 64, /* a longer value would crowd out the message */
-    LINE_BYTES_MAX = FINGERPRINT_MESSAGE_MAX,
-};
+enum { LINE_BYTES_MAX = FINGERPRINT_MESSAGE_MAX };
+
+#define HOST_LABEL " [host "
 
 #define STACK_BUF(name, size)                                                                      \
     uint8_t name##_bytes[size];                                                                    \
@@ -76,8 +75,38 @@ static void end_title(struct buf *out) {
     out->n -= out->n > 0 && out->p[out->n - 1] == ' ';
 }
 
-static bool is_always_hidden(const struct lexeme *x) {
-    return x->is_sensitive || x->text.n > VALUE_BYTES_MAX;
+struct span title_host(struct span title) {
+    const uint8_t *space = span_ends_with(title, "]") ? memrchr(title.p, ' ', title.n) : NULL;
+    const size_t start = space != NULL ? (size_t)(space + 1 - title.p) : 0;
+    return span_ends_with(span_of(title.p, start), HOST_LABEL)
+               ? span_of(space + 1, title.n - start - 1)
+               : (struct span){0};
+}
+
+struct span title_without_host(struct span title) {
+    const struct span host = title_host(title);
+    return span_of(title.p, title.n - (host.n > 0 ? strlen(HOST_LABEL "]") + host.n : 0));
+}
+
+/* Cuts before a value, and never within one. */
+static void shorten(const struct failure_cause *c, size_t bytes_max, struct buf *title) {
+    struct lexer l = lexer_begin(buf_span(title), cause_quotes_names(c));
+    for (struct lexeme x; title->n > bytes_max && lexer_next(&l, &x);)
+        if (l.at > bytes_max)
+            title->n = x.kind == LEXEME_VALUE ? l.at - x.text.n
+                                              : span_cut_utf8(buf_span(title), bytes_max).n;
+    end_title(title);
+}
+
+void cause_title_add_host(const struct failure_cause *c, struct buf *title) {
+    if (c->host.n == 0 || host_is_in(buf_span(title), c->host))
+        return;
+    shorten(c, FINGERPRINT_TITLE_MAX - strlen(HOST_LABEL "]") - c->host.n, title);
+    if (title->n == 0)
+        return;
+    buf_add_str(title, HOST_LABEL);
+    buf_add_span(title, c->host);
+    buf_add_byte(title, ']');
 }
 
 void cause_title(const struct failure_cause *c, bool hides_values, struct buf *out) {
@@ -86,13 +115,15 @@ void cause_title(const struct failure_cause *c, bool hides_values, struct buf *o
     begin_title(c, buf_span(&message), out);
     struct lexer l = lexer_begin(buf_span(&message), cause_quotes_names(c));
     for (struct lexeme x; lexer_next(&l, &x);)
-        if (!add_lexeme(&x, hides_values || is_always_hidden(&x), out))
+        if (!add_lexeme(&x, hides_values || (!c->is_summary && lexeme_is_always_hidden(&x)), out))
             break;
     if (out->n == 0)
         add_line(c->fallback_title, FINGERPRINT_TITLE_MAX, out);
     if (out->n == 0)
         buf_add_str(out, "unknown error");
     end_title(out);
+    if (!hides_values)
+        cause_title_add_host(c, out);
 }
 
 /* The length of the "payload.PATH=" or "header.NAME=" with which the text begins, or 0. */
@@ -105,8 +136,7 @@ static size_t label_bytes(struct span text) {
 static void add_label_value(struct span value, struct buf *out) {
     struct lexer l = lexer_begin(value, false);
     for (struct lexeme x; lexer_next(&l, &x);)
-        buf_add_span(out, x.kind == LEXEME_VALUE && is_always_hidden(&x) ? span_str(x.placeholder)
-                                                                         : x.text);
+        buf_add_span(out, lexeme_is_always_hidden(&x) ? span_str(x.placeholder) : x.text);
 }
 
 /* Appends the labels of splits and of `group_by`, and returns the rest of the title. */
@@ -147,7 +177,7 @@ void title_for_page(struct span title, bool shows_values, struct span handler_pa
 
 void title_hide_values(struct span title, struct buf *out) {
     buf_clear(out);
-    title = add_labels(title, false, (struct span){0}, out);
+    title = add_labels(title_without_host(title), false, (struct span){0}, out);
     buf_add(out, title.p, title.n - title_without_task(title).n);
     title = title_without_task(title);
     struct failure_cause c = {0};
@@ -194,8 +224,8 @@ static bool corresponds(const struct lexeme *a, const struct lexeme *b) {
     return span_equal(a->text, b->text) || (a->kind == LEXEME_VALUE && b->kind == LEXEME_VALUE);
 }
 
-void cause_title_merge(const struct failure_cause *c, struct span title, bool is_variable,
-                       struct buf *out) {
+static void merge_message(const struct failure_cause *c, struct span title, bool is_variable,
+                          struct buf *out) {
     STACK_BUF(message, LINE_BYTES_MAX);
     title = span_cut_utf8(title, FINGERPRINT_TITLE_MAX);
     add_line(c->message, LINE_BYTES_MAX, &message);
@@ -236,4 +266,11 @@ void cause_title_merge(const struct failure_cause *c, struct span title, bool is
         }
     }
     end_title(out);
+}
+
+void cause_title_merge(const struct failure_cause *c, struct span title, bool is_variable,
+                       struct buf *out) {
+    merge_message(c, title_without_host(title), is_variable, out);
+    if (c->host.n > 0 && host_is_in(title, c->host))
+        cause_title_add_host(c, out);
 }

@@ -15,6 +15,10 @@ void title_for_page(struct span title, bool shows_values, struct span handler_pa
 /* Skips a type such as Go's "*errors.errorString: ", with which errors and the titles of release 0.5 begin. */
 struct span title_without_anonymous_type(struct span title);
 
+/* The title of a network failure ends with " [host NAME]" while all its letters share that host, unless the message shows it. */
+struct span title_host(struct span title); /* NAME, or empty */
+struct span title_without_host(struct span title);
+
 /* The title of a task's failure begins with "[task NAME] ". */
 #define TASK_LABEL "task "
 struct span title_without_task(struct span title);

@@ -134,7 +134,7 @@ struct health engine_health(const struct engine *e, int64_t now, struct span que
 struct span engine_cause_title(const struct engine *e, uint64_t key) {
     const struct group *g = key != 0 ? cause_primary(&e->st, key) : NULL;
     const struct retry_cause *c = key != 0 ? retry_cause_by_key(&e->st, key) : NULL;
-    return g != NULL ? g->image.title : c != NULL ? c->image.title : (struct span){0};
+    return cause_shown_title(&e->st, g, c);
 }
 
 void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span title,

@@ -1,6 +1,7 @@
 #include "engine/delivery/retrying.h"
 
 #include "diagnosis/differences/differences.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/delivery/controller.h"
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/outcome.h"
@@ -86,6 +87,12 @@ static struct retry_cause *need_other_causes(struct engine *e, struct queue *q,
     return retry_cause_new(&e->st, q, &image);
 }
 
+/* Hosts are no part of a failure's shape. */
+static bool fits_host(const struct retry_cause *c, const struct failure_facts *facts) {
+    const struct span host = title_host(c->image.title);
+    return host.n == 0 || host_is_in(facts->error, host) || host_is_in(facts->detail, host);
+}
+
 /* NULL if there is no room. */
 static struct retry_cause *choose_cause(struct engine *e, const struct slot *s,
                                         const struct failure_facts *facts, int64_t now) {
@@ -93,7 +100,7 @@ static struct retry_cause *choose_cause(struct engine *e, const struct slot *s,
     /* The extensions include the rules for frames. */
     const uint64_t hash = hash64(q->effective.texts.extensions, failure_shape_hash(facts));
     struct retry_cause *c = retry_cause_by_shape(&e->st, hash);
-    if (c != NULL && c->image.total >= TITLE_SAMPLES)
+    if (c != NULL && c->image.total >= TITLE_SAMPLES && fits_host(c, facts))
         return c;
     struct failure_cause *cause = &e->chosen_cause;
     group_read_cause(e, *facts, cause);

@@ -110,9 +110,20 @@ static void read_heading(struct trace_exception *x, struct span line) {
     x->message = x->type.n > 0 ? after_word(line, ": ") : line;
 }
 
-static void extend_message(struct trace_exception *x, const uint8_t *end) {
-    if (x != NULL && x->message.n > 0)
+/* True if the heading is "Type:", with nothing after the colon. */
+static bool has_message_below(const struct trace_exception *x) {
+    return x->type.n > 0 && x->message.n == 0 && x->message.p == x->type.p + x->type.n + 1;
+}
+
+/* A message that begins below its class often has empty lines, as Prisma's does. It continues to `end` if frames follow there. */
+static void extend_message(const struct parser *p, struct trace_exception *x, const uint8_t *end) {
+    if (x != NULL && x->message.n > 0) {
         x->message = paragraph(x->message.p, end);
+    } else if (x != NULL && !p->is_legacy && has_message_below(x) && x->message.p < end) {
+        x->message = p->trace->language == TRACE_PYTHON
+                         ? paragraph(x->message.p, end)
+                         : encoding_trim(span_of(x->message.p, (size_t)(end - x->message.p)));
+    }
 }
 
 /* Removes the words with which a runtime announces an uncaught exception. */
@@ -251,7 +262,7 @@ static void read_exceptions(struct parser *p, struct span block, bool has_frames
         struct span line = trace_trim_line(take_line(&block), &indent);
         if (is_trailer(line) || is_sibling(line) || span_starts_with(line, "---> ") ||
             span_starts_with(line, "Caused by: ")) {
-            extend_message(open, start);
+            extend_message(p, open, start);
             open = NULL;
         }
         struct trace_exception *linked = read_link(p, line, indent);
@@ -269,7 +280,7 @@ static void read_exceptions(struct parser *p, struct span block, bool has_frames
         }
     }
     if (has_frames)
-        extend_message(open, block.p);
+        extend_message(p, open, block.p);
 }
 
 /* Reads an uncaught value without frames. Node.js prints it between a marked source line and its version. */
@@ -337,7 +348,7 @@ static void end_python_frames(struct parser *p, struct span block) {
     if (x->type.n == 0)
         read_heading(x, p->early_heading);
     else if (indent == 0)
-        extend_message(x, block.p + offset_of(block, "\nTraceback ("));
+        extend_message(p, x, block.p + offset_of(block, "\nTraceback ("));
 }
 
 /* Returns the last heading in the block, or an empty span. */
@@ -405,7 +416,7 @@ static void read_go(struct parser *p, struct span block) {
             x->message = after_word(is_panic ? after_word(line, "panic") : line, ": ");
             while (span_starts_with(block, "\t") && !span_starts_with(block, "\tpanic: "))
                 (void)take_line(&block);
-            extend_message(x, block.p);
+            extend_message(p, x, block.p);
             x->message = before_word(x->message, " [recovered");
             is_new = true;
         } else if (!is_new && !p->is_legacy && contains(line, "runtime error: ")) {
@@ -497,7 +508,7 @@ static void read_block(struct parser *p, struct span block, bool has_frames) {
         break;
     case TRACE_RUBY: /* other continuations are hints, such as "Did you mean?" */
         if (has_frames && p->frame_count == 1 && span_ends_with(current(p)->message, ":"))
-            extend_message(current(p), block.p + block.n);
+            extend_message(p, current(p), block.p + block.n);
         else if (has_frames && !p->is_legacy && !p->is_in_message)
             read_ruby_log(p, block);
         break;
@@ -626,4 +637,12 @@ const struct trace_frame *trace_culprit(const struct trace *t) {
             return &frames->items[0];
     }
     return NULL;
+}
+
+struct span trace_leading_text(struct span text) {
+    struct trace_scanner s = {.rest = text};
+    size_t bytes = 0;
+    for (struct trace_entry e; trace_scan(&s, &e) && !e.is_frame;)
+        bytes += e.raw.n;
+    return encoding_trim(span_of(text.p, bytes));
 }

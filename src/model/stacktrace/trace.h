@@ -72,6 +72,9 @@ bool trace_parse_legacy(struct span text, const struct json *rules, struct trace
  * result points into the text. */
 bool trace_parse_dotnet_headings(struct span text, struct trace *ret);
 
+/* Returns the text before the first frame, or all of a text that has none, without white space at its ends. */
+struct span trace_leading_text(struct span text);
+
 /* Returns the exception that names the failure. `t` is not empty. */
 const struct trace_exception *trace_root(const struct trace *t);
 /* Returns the frames of `x` that identify the failure: the application's, if the chain has any. */

@@ -1,5 +1,6 @@
 #include "engine/inspect/causes/group_rules.h"
 
+#include "diagnosis/fingerprint/title.h"
 #include "engine/damage.h"
 #include "engine/inspect/mask_scope.h"
 #include "engine/inspect/masking.h"
@@ -124,7 +125,8 @@ static const struct group *enter_part(struct engine *e, struct group_subject sub
         part = cause_primary(&e->st, key);
         if (part == NULL && has_room_for_part(&e->st, parent)) {
             route->key = key;
-            route->title = write_part_title(buf_span(&label), parent->image.title, &e->title);
+            route->title = write_part_title(buf_span(&label),
+                                            title_without_host(parent->image.title), &e->title);
         }
     }
     buf_release(&label);
@@ -148,7 +150,7 @@ bool group_route(struct engine *e, uint64_t key, struct group_subject subject,
         const struct record_group *r = &g->image;
         route = (struct group_route){.key = r->key,
                                      .model = g,
-                                     .title = r->title,
+                                     .title = title_without_host(r->title),
                                      .is_mixed = route.is_mixed || r->is_explicit ||
                                                  r->rules.merged_into != 0};
         g = r->rules.split_by.n > 0 ? enter_part(e, subject, &route) : replacement_of(&e->st, g);

@@ -2,6 +2,7 @@
 
 #include "engine/application_frames.h"
 #include "engine/inspect/causes/group_rules.h"
+#include "engine/store/cause_status.h"
 #include "model/policy/policy_extensions.h"
 
 enum { GROUPS_COMPARED_MAX = 1000, RECENT_MS = 7 * 24 * 3600 * 1000 };
@@ -211,9 +212,19 @@ void group_describe(struct engine *e, const struct failure_cause *cause,
     image->culprit = cause->culprit;
 }
 
+/* True for a stored cause without letters, unless a consumer has only just removed them. */
+static bool starts_again(const struct engine_state *st, const struct record_group *image) {
+    const struct group *cause = image->group != 0 ? cause_primary(st, image->key) : NULL;
+    return cause != NULL &&
+           (cause_was_cleared(st, cause) ||
+            (image->regressed_at > image->last_seen && !cause_has_letters(st, image->key)));
+}
+
 bool group_widen(struct engine *e, const struct failure_cause *cause,
                  struct group_search_result match, struct record_group *image) {
     cause_title_merge(cause, image->title, match.has_variable, &e->title);
+    if (starts_again(&e->st, image)) /* the letters that had other hosts are gone */
+        cause_title_add_host(cause, &e->title);
     const bool is_new_title = !span_equal(image->title, buf_span(&e->title));
     if (is_new_title)
         image->title = buf_span(&e->title);

@@ -137,7 +137,7 @@ static struct group_view brief_of(const struct engine *e, struct cause c,
     struct group_view v = {
         .key = r->key,
         .queue = span_of(q->name, q->name_bytes),
-        .title = r->title,
+        .title = cause_shown_title(&e->st, c.group, c.retries),
         .culprit = r->culprit,
         .error_class = r->error_class,
         .reason = r->reason,

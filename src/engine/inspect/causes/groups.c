@@ -1,6 +1,7 @@
 #include "engine/inspect/causes/groups.h"
 
 #include "base/clock.h"
+#include "diagnosis/fingerprint/title.h"
 #include "engine/inspect/causes/group_quota.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
@@ -141,6 +142,9 @@ bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
         ret->image = g->image;
         ret->image.group = g->number;
         ret->is_written = stays && reopen(e, now, q, worker_version, &ret->image);
+        /* A route does not read the letter's error, so its host is unknown. */
+        ret->image.title = title_without_host(g->image.title);
+        ret->is_written |= ret->image.title.n < g->image.title.n;
     } else if (make_room(e, q, group_owner(&e->st, route->model), key, model->key, ret)) {
         begin_like(e, now, q, route->model, key, ret);
         ret->image.title = route->title;

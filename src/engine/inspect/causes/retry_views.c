@@ -1,5 +1,9 @@
 #include "engine/inspect/causes/retry_views.h"
 
+#include "diagnosis/fingerprint/host.h"
+#include "diagnosis/fingerprint/title.h"
+#include "engine/store/cause_status.h"
+
 #include <sys/param.h>
 
 const struct group_rules *retrying_rules(const struct engine *e, const struct retry_cause *c) {
@@ -7,6 +11,19 @@ const struct group_rules *retrying_rules(const struct engine *e, const struct re
     if (g == NULL && c->image.rules.split_from != 0)
         g = cause_primary(&e->st, c->image.rules.split_from);
     return g != NULL ? &g->image.rules : &c->image.rules;
+}
+
+struct span cause_shown_title(const struct engine_state *st, const struct group *g,
+                              const struct retry_cause *retries) {
+    if (g == NULL)
+        return retries != NULL ? retries->image.title : (struct span){0};
+    if (retries == NULL || retries->count == 0)
+        return g->image.title;
+    const struct span title = retries->image.title, host = title_host(g->image.title);
+    if (title_host(title).n > 0 && !cause_has_letters(st, g->image.key))
+        return title;
+    return host.n > 0 && host_is_in(title, host) ? g->image.title
+                                                 : title_without_host(g->image.title);
 }
 
 size_t retrying_sample(const struct engine *e, const struct retry_cause *c, uint64_t *ret_ids,

@@ -27,7 +27,7 @@ def test_each_bug_of_the_corpus_is_one_cause(queue):
     groups = {g["key"]: (g["title"], g["culprit"]) for g in queue.groups(limit=100)}
     assert len(set(groups.values())) == len(keys) == 48
     for bug, title, culprit in [
-            ("bugs.py:http_404", "requests.exceptions.HTTPError: 404 Client Error: Not Found for url: <url>", "fetch (bugs.py)"),
+            ("bugs.py:http_404", "requests.exceptions.HTTPError: 404 Client Error: Not Found for url: <url> [host shop.example]", "fetch (bugs.py)"),
             ("Bugs.java:status_502", "java.lang.IllegalStateException: payment service returned 502 for order <n>", "Bugs.charge (Bugs.java)"),
             ("bugs.js:mailbox", "RangeError: no mailbox is configured for <*> yet", "Object.greet (bugs.js)"),
             ("bugs.go:map", "panic: assignment to entry in nil map", "main.count (bugs.go)"),
