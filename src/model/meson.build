@@ -95,6 +95,7 @@ core_sources += files(
   'stacktrace/heading.c',
   'stacktrace/origin.c',
   'stacktrace/own_package.c',
+  'stacktrace/preamble.c',
   'stacktrace/read.c',
   'stacktrace/scan.c',
   'stacktrace/shorten.c',

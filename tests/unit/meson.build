@@ -95,6 +95,7 @@ unit_tests = [
   'log_damage',
   'log_grow',
   'log_line',
+  'preamble',
   'prefetch',
   'log_part',
   'log_pressure',

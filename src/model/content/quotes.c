@@ -8,6 +8,7 @@
 #include "model/metadata/properties.h"
 #include "model/metadata/value.h"
 #include "model/source_record.h"
+#include "model/stacktrace/preamble.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -67,6 +68,19 @@ static bool redact(struct quotes *q, struct span *text, size_t bytes_max, struct
     return true;
 }
 
+/* A value such as "application/json" would otherwise make the trace's preamble unreadable. */
+static bool redact_detail(struct quotes *q, struct span *detail) {
+    struct buf redacted = {.max = SIZE_MAX}, restored = {.max = SIZE_MAX};
+    if (!redactor_replace(&q->hidden, *detail, MASK_PLACEHOLDER, &redacted))
+        return false;
+    preamble_restore_labels(*detail, buf_span(&redacted), &restored);
+    buf_release(&redacted);
+    buf_release(&q->failure[0]);
+    q->failure[0] = restored;
+    *detail = span_cut_utf8(buf_span(&restored), LIMIT_DETAIL);
+    return true;
+}
+
 static bool redact_name(struct quotes *q, struct span *text, size_t bytes_max,
                         struct buf *storage) {
     return q->is_incomplete && !quotes_is_class_name(*text) ? hide(text)
@@ -97,9 +111,7 @@ bool quotes_hide_in_failure(struct quotes *q, struct failure_texts t) {
     const bool is_response =
         t.error_class->n == strlen("Http422") && glob_match(span_str("Http*"), *t.error_class);
     bool is_hidden = q->hides_errors && reduce_failure(q, t);
-    is_hidden |= q->is_incomplete || is_response
-                     ? hide(t.detail)
-                     : redact(q, t.detail, LIMIT_DETAIL, &q->failure[0]);
+    is_hidden |= q->is_incomplete || is_response ? hide(t.detail) : redact_detail(q, t.detail);
     is_hidden |= q->is_incomplete ? hide(t.error) : redact(q, t.error, LIMIT_ERROR, &q->failure[1]);
     is_hidden |= redact_name(q, t.error_class, LIMIT_ERROR_CLASS, &q->failure[2]);
     is_hidden |= redact_name(q, t.fingerprint, LIMIT_FINGERPRINT, &q->failure[3]);

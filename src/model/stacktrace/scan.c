@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "model/stacktrace/frame_cache.h"
 #include "model/stacktrace/heading.h"
+#include "model/stacktrace/preamble.h"
 
 enum { LINE_DIGITS_MAX = 9, RUST_HASH_BYTES = 19 };
 
@@ -289,6 +290,12 @@ static void read_text(struct trace_scanner *s, struct trace_entry *e) {
     }
 }
 
+static enum frame_origin origin_of(const struct trace_scanner *s, const struct trace_frame *f) {
+    const enum frame_origin origin = frame_origin_of(s->language, f);
+    return origin == FRAME_APPLICATION && !s->is_legacy ? frame_origin_refine(s->language, f)
+                                                        : origin;
+}
+
 static bool parse_frame(struct trace_scanner *s, struct trace_entry *e) {
     enum trace_language language = read_frame(s, e);
     if (language == TRACE_NONE && !s->is_legacy && allows(s, TRACE_DOTNET))
@@ -296,9 +303,7 @@ static bool parse_frame(struct trace_scanner *s, struct trace_entry *e) {
     if (language == TRACE_NONE || !allows(s, language))
         return false;
     s->language = language;
-    e->frame.origin = frame_origin_of(language, &e->frame);
-    if (e->frame.origin == FRAME_APPLICATION && !s->is_legacy)
-        e->frame.origin = frame_origin_refine(language, &e->frame);
+    e->frame.origin = origin_of(s, &e->frame);
     return true;
 }
 
@@ -320,12 +325,28 @@ static bool parse_frame_cached(struct trace_scanner *s, struct trace_entry *e) {
     return is_frame;
 }
 
+/* The usual rules judge the path within the declared folder, so that a dependency there stays a library. */
+static bool is_declared_application(const struct trace_scanner *s, struct trace_frame f) {
+    const struct span path = s->application;
+    if (path.n == 0 || f.file.n < path.n || !span_equal(span_of(f.file.p, path.n), path))
+        return false;
+    if (!is_byte_of(path.p[path.n - 1], "/\\"))
+        return f.file.n == path.n;
+    f.file = skip_bytes(f.file, path.n - 1);
+    return origin_of(s, &f) == FRAME_APPLICATION;
+}
+
 bool trace_scan(struct trace_scanner *s, struct trace_entry *ret) {
     if (s->rest.n == 0)
         return false;
+    if (!s->has_begun && !s->is_legacy)
+        s->application = preamble_application(s->rest);
+    s->has_begun = true;
     *ret = (struct trace_entry){.raw = s->rest};
     ret->text = trace_trim_line(take_line(&s->rest), &ret->indent);
     ret->is_frame = parse_frame_cached(s, ret);
+    if (ret->is_frame && is_declared_application(s, ret->frame)) /* the cache serves all traces */
+        ret->frame.origin = FRAME_APPLICATION;
     if (!ret->is_frame)
         read_text(s, ret);
     else if (s->language == TRACE_PYTHON)

@@ -23,6 +23,8 @@ struct trace_scanner {
     struct span rest;
     bool is_legacy;            /* use only the rules of release 0.4 */
     struct frame_cache *cache; /* or NULL */
+    bool has_begun;
+    struct span application; /* the path that the text's preamble declares */
     enum trace_language language;
     bool in_rust_backtrace;
     struct span php_location; /* of the next frame's function, which PHP prints one line earlier */
