@@ -20,6 +20,7 @@ from celery import bootsteps, signals, states  # type: ignore[import]
 from celery.exceptions import NotRegistered, Reject, TaskPredicate, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
 from kombu.compression import compress  # type: ignore[import]
 
+from ._application import package_of_handler
 from ._arguments import UID_HEADER
 from ._celery_chords import prepare_rerun
 from ._celery_final import is_final, reject_with_nack
@@ -66,10 +67,11 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             keep_uid_for_retries(task.request)
             prepare_rerun(task, reopen_chords)
 
-    def report(task_id: str, request: Mapping[str, Any], error: BaseException, /, **overrides: str) -> None:
+    def report(task: Any, task_id: str, request: Mapping[str, Any], error: BaseException, /, **overrides: str) -> None:
         message_id = (request.get("properties") or {}).get(REPORT_ID, task_id)
+        package = None if task is None else task_package(task)
         for queue in possible_queues(app, request):
-            reporter._report(error, partial(locate, queue, message_id), **overrides)
+            reporter._report(error, partial(locate, queue, message_id), package, **overrides)
 
     def on_postrun(task_id: str, task: Any, state: str | None, retval: Any, **_: Any) -> None:
         if task.app is app and not task.request.is_eager and state in (states.FAILURE, states.REJECTED):
@@ -77,7 +79,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             if isinstance(error, BaseException) and not is_expected(task, type(retval)):
                 request = vars(task.request)
                 overrides = {"detail": with_note(describe(error)["detail"])} if is_final(task, request, retval) else {}
-                report(task_id, request, error, **overrides)
+                report(task, task_id, request, error, **overrides)
 
     def on_unknown_task(original: Any, body: Any, message: Any, error: BaseException) -> Any:
         """Celery's signal comes only after the rejection. A fingerprint gives each name its own cause."""
@@ -85,7 +87,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             has_headers = {"id", "task"} <= message.headers.keys()
             name = (message.headers if has_headers else message.payload)["task"]
             text = f"task {name} is not registered"
-            report(message.headers["id"] if has_headers else protocol_1_id(message),
+            report(None, message.headers["id"] if has_headers else protocol_1_id(message),
                    {"properties": message.properties, "delivery_info": message.delivery_info}, NotRegistered(name),
                    error=text, detail="", fingerprint=text)
         except Exception:
@@ -103,7 +105,8 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             return
         try:
             trace = task_trace(request.task, error)
-            report(request.id, request.request_dict, error, detail=with_note(trace) if mark_if_final(request, error) else trace)
+            report(request.task, request.id, request.request_dict, error,
+                   detail=with_note(trace) if mark_if_final(request, error) else trace)
             if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on(request.task, "timeout"):
                 request.reject(requeue=False)  # recent versions would requeue it without a limit
         except Exception:
@@ -158,6 +161,11 @@ def protocol_1_id(message: Any) -> str:
     if method := message.headers.get("compression"):  # kombu has discarded the original bytes
         body, _ = compress(body, method)
     return "sha256:" + hashlib.sha256(body).hexdigest()
+
+
+def task_package(task: Any) -> str | None:
+    run = inspect.unwrap(task.run)
+    return package_of_handler(getattr(run, "__func__", run))
 
 
 def task_trace(task: Any, error: BaseException) -> str:

@@ -3,6 +3,7 @@ from typing import Any
 
 from dramatiq import Middleware  # type: ignore[import]
 
+from ._application import package_of_handler
 from ._errors import describe
 from ._final_note import with_note
 from ._reporter import Reporter
@@ -28,8 +29,7 @@ class ReportErrors(Middleware):  # type: ignore[misc]
         error = message._exception
         if error is None:
             return
-        if is_final(broker, message, error):
-            self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}),
-                                   detail=with_note(describe(error)["detail"]))
-        else:
-            self._reporter.report(message.queue_name, message.message_id, error)
+        actor = broker.actors.get(message.actor_name)
+        package = None if actor is None else package_of_handler(actor.fn)
+        overrides = {"detail": with_note(describe(error)["detail"])} if is_final(broker, message, error) else {}
+        self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}), package, **overrides)

@@ -70,6 +70,7 @@ class Message:
 
     # The handler of a task framework sets these.
     _task_name: str | None = None
+    _task_package: str | None = None  # if the task is installed
     _result: str | None = None  # stored with the success, whatever the worker's option `results`
     _loop_job: "LoopJob | None" = None  # the handler's thread waits for it, so cancelling it interrupts the handler
     _retires_thread = False  # no further job may see the thread's local variables

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from queue import Full, Queue
 from typing import Any, NamedTuple
 
+from ._application import declare
 from ._client import Client
 from ._errors import ApiError, describe
 from ._identity import PROCESS_PROPERTY, process_id, worker_name, worker_version
@@ -109,7 +110,7 @@ class Reporter:
         renamed._worker = worker
         return renamed
 
-    def _report(self, error: BaseException, locate: Locator, /, **overrides: str) -> None:
+    def _report(self, error: BaseException, locate: Locator, package: str | None = None, /, **overrides: str) -> None:
         try:
             queue, found = locate()
             keys: dict[str, object] = {name: value.decode(errors="replace") if isinstance(value, bytes) else str(value)
@@ -119,7 +120,8 @@ class Reporter:
                 keys = SOLE_DELIVERY
             elif not keys:
                 raise ValueError(f"a message of {queue} has no message ID")
-            fields: dict[str, object] = {"worker": worker_name(self._worker), **describe(error), **overrides}
+            failure = describe(error) | overrides
+            fields: dict[str, object] = {"worker": worker_name(self._worker), **failure, "detail": declare(package, failure["detail"])}
             if version := worker_version(self._version):
                 fields["version"] = version
             sender = self._sender

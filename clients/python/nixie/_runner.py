@@ -20,6 +20,7 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
 from . import _django, _stacks
+from ._application import declare
 from ._errors import NixieError, PermanentError, Postpone, PostponeUnstarted, describe
 from ._message import Message
 from ._middleware import is_async
@@ -74,9 +75,9 @@ def with_task_name(message: Message, fields: dict[str, str]) -> dict[str, str]:
 
 class Runner:
     def __init__(self, session: Session, handler: Callable[[Message], Any], concurrency: int,
-                 permanent: tuple[type[BaseException], ...], stores_results: bool) -> None:
+                 permanent: tuple[type[BaseException], ...], stores_results: bool, package: str | None) -> None:
         self.is_async = is_async(handler)
-        self._stores_results = stores_results
+        self._stores_results, self._package = stores_results, package
         self._session, self._handler, self._concurrency, self._permanent = session, handler, concurrency, permanent
         self._inbox: SimpleQueue[Message | None] = SimpleQueue()
         self._threads: dict[Message, threading.Thread] = {}
@@ -113,6 +114,10 @@ class Runner:
         members = result_members(message, value if self._stores_results else None)
         return SUCCEED | members if members else SUCCEED
 
+    def _with_preamble(self, message: Message, fields: dict[str, str]) -> dict[str, str]:
+        package = self._package if message._task_name is None else message._task_package
+        return with_task_name(message, fields | {"detail": declare(package, fields["detail"])})
+
     def _failure(self, message: Message, error: BaseException) -> Outcome:
         if isinstance(error, PostponeUnstarted):
             return RELEASE | {"delay_seconds": error.delay_seconds, "unstarted": True}
@@ -122,7 +127,7 @@ class Runner:
             error.__traceback__ = error.__traceback__.tb_next  # the trace starts in the handler
         with contextlib.suppress(BaseException):  # an exception that cannot be printed must not cost the slot
             log.warning("%r failed", message, exc_info=error)
-        fields = with_task_name(message, describe(error))
+        fields = self._with_preamble(message, describe(error))
         return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), "exception": error, **fields}
 
     # Cancellation
@@ -153,9 +158,10 @@ class Runner:
         if task is not None and task.done():  # its result has not been collected
             outcome, wait_seconds = outcome_of(task), 0
         elif (stack := self._hung_stack(message)) is not None:
-            fields = with_task_name(message, _stacks.describe_timeout(message._lease.limit_seconds, stack))
-            log.warning("%r timed out\n%s", message, fields["detail"])
-            outcome = {"action": "fail", "exception": TimeoutError(fields["detail"]), **fields}
+            fields = _stacks.describe_timeout(message._lease.limit_seconds, stack)
+            logged = with_task_name(message, fields)["detail"]
+            log.warning("%r timed out\n%s", message, logged)
+            outcome = {"action": "fail", "exception": TimeoutError(logged), **self._with_preamble(message, fields)}
         self._cancel(message, outcome, wait_seconds, lambda: self._abandon(message, job, had_task=task is not None))
 
     def _hung_stack(self, message: Message) -> _stacks.Stack | None:

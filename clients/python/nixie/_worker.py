@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterator
 
 from . import _exit, _signals
+from ._application import package_of_handler
 from ._arguments import Duration, round_up, seconds
 from ._client import Client
 from ._identity import worker_name, worker_version
@@ -55,6 +56,7 @@ class Worker:
                  grace_seconds: Duration | None = None, permanent: ExceptionTypes = (), middleware: Middleware | None = None,
                  max_abandoned: int | None = None, max_jobs: int | None = None, results: bool = False) -> None:
         check_handler(handler)
+        package = package_of_handler(handler)
         if middleware is not None:
             handler = combine(middleware, handler)
         if not isinstance(concurrency, int) or concurrency < 1:
@@ -70,7 +72,7 @@ class Worker:
                  "lease_seconds": round_up("lease_seconds", lease_seconds)}
         grace = math.inf if grace_seconds is None else seconds("grace_seconds", grace_seconds)
         self._session = Session((client or Client())._transport, queue, concurrency, claim, grace, Limits(max_jobs, max_abandoned))
-        self._runner = Runner(self._session, handler, concurrency, permanent, results)
+        self._runner = Runner(self._session, handler, concurrency, permanent, results, package)
         self._has_run = self._is_stop_requested = self._is_stuck = False
         self._signal: int | None = None
         self._returned = threading.Event()

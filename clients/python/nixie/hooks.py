@@ -8,8 +8,10 @@ import hashlib
 import inspect
 import logging
 from collections.abc import Callable, Mapping
+from types import TracebackType
 from typing import Any
 
+from ._application import package_of_handler, package_of_module
 from ._reporter import SOLE_DELIVERY, Locator, Reporter
 
 __all__ = ["Reporting", "amqp_properties", "celery", "dramatiq", "lambda_batch", "pika", "pubsub", "servicebus", "sqs"]
@@ -27,9 +29,10 @@ class Reporting:
     def __enter__(self) -> None:
         return None
 
-    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+    def __exit__(self, _type: object, error: BaseException | None, traceback: TracebackType | None) -> None:
         if isinstance(error, Exception):  # an interrupt or a cancellation is not the message's fault
-            self._reporter._report(error, self._locate)
+            module = traceback.tb_frame.f_globals.get("__name__", "") if traceback else ""  # that of the `with` block
+            self._reporter._report(error, self._locate, package_of_module(module))
 
 
 def _last_segment(name: str) -> str:
@@ -85,6 +88,10 @@ def lambda_batch(handler: Callable[[Any], object], *,
         raise TypeError("Lambda does not await handlers; call asyncio.run in an ordinary function")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler must be a function, and not a generator")
+    package = package_of_handler(handler)
+
+    def report(queue: str, message_id: str, error: Exception) -> None:
+        (reporter or _shared)._report(error, lambda: (queue, {"message_id": message_id}), package)
 
     def handle_batch(event: Mapping[str, Any], _context: object = None) -> dict[str, list[dict[str, str]]]:
         records = event["Records"]
@@ -101,7 +108,7 @@ def lambda_batch(handler: Callable[[Any], object], *,
             except Exception as error:
                 failures.append({"itemIdentifier": message_id})
                 _log.error("message %s of %s failed", message_id, queue, exc_info=error)
-                (reporter or _shared).report(queue, message_id, error)
+                report(queue, message_id, error)
         return {"batchItemFailures": failures}
 
     return functools.update_wrapper(handle_batch, handler)

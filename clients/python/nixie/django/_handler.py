@@ -19,6 +19,7 @@ from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 
 from .. import _django
+from .._application import package_of_module
 from .._errors import PermanentError, Postpone, PostponeUnstarted
 from .._identity import worker_name
 from .._message import Message
@@ -97,7 +98,7 @@ def call_task(result: TaskResult, message: Message) -> object:
 def run_attempt(message: Message, backend: str) -> None:
     call = read_call(message)
     task = as_enqueued(find_or_postpone(call["task"], message, backend), call, message)
-    message._task_name = call["task"]
+    message._task_name, message._task_package = call["task"], package_of_module(task.func.__module__)
     now = timezone.now()
     # Django counts the attempts by the workers, of which the earlier ones are not known here.
     workers = [""] * (message.attempt - 1) + [worker_name(None)]
