@@ -47,7 +47,7 @@ func (a *action) logAttributes() []any {
 		attributes = append(attributes, "class", a.Class, "error", loggedError{a.Error, a.err})
 	}
 	if a.Detail != "" {
-		attributes = append(attributes, "stack", a.Detail)
+		attributes = append(attributes, "stack", withoutDeclaration(a.Detail))
 	}
 	return attributes
 }

@@ -101,7 +101,7 @@ func detail(trace string) string {
 	if len(trace) > maxDetailBytes {
 		trace = trace[:maxDetailBytes/2] + " ... " + trace[len(trace)-maxDetailBytes/2:]
 	}
-	return libraryFrames.ReplaceAllString(trace, "")
+	return declareApplication(libraryFrames.ReplaceAllString(trace, ""))
 }
 
 // truncate may cut a character, which encoding/json then replaces.

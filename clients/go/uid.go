@@ -101,7 +101,7 @@ func (r *outcomeReply) isFromNixie() bool { return r.UID != "" }
 
 func (r *outcomeReply) outcome() MessageOutcome {
 	outcome := MessageOutcome{ID: r.ID, State: cmp.Or(r.Outcome, "pending"), Done: r.Outcome != "", ResultOmitted: r.ResultOmitted,
-		Error: r.LastError, ErrorClass: r.ErrorClass, ErrorDetail: r.Detail, OutboxBehind: r.OutboxBehind}
+		Error: r.LastError, ErrorClass: r.ErrorClass, ErrorDetail: withoutDeclaration(r.Detail), OutboxBehind: r.OutboxBehind}
 	if !outcome.Done && r.Status == "processing" {
 		outcome.State = r.Status
 	}

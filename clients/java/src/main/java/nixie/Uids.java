@@ -71,7 +71,12 @@ final class Uids {
         String state = found.path("outcome").asText(found.path("status").asText().equals("processing") ? "processing" : "pending");
         return new MessageOutcome(found.path("id").asLong(), state, found.path("result").textValue(),
                 found.path("result_omitted").textValue(), found.path("last_error").textValue(), found.path("error_class").textValue(),
-                found.path("detail").textValue());
+                withoutDeclaration(found.path("detail").textValue()));
+    }
+
+    /** Removes the line with which a library tells the server where an application is installed. */
+    private static String withoutDeclaration(String detail) {
+        return detail == null ? null : detail.replaceFirst("\\A(nixie-task .*\n)?nixie-application .*\n", "$1");
     }
 
     static boolean cancel(Transport transport, String queue, String uid) {
