@@ -65,3 +65,16 @@ def test_a_masked_value_changes_neither_the_key_nor_the_culprit(queue, task, val
 def test_a_mask_of_the_error_keeps_the_culprit(queue):
     queue.put(mask=["error"])
     assert cause_of(queue, DECLARATION + shop_trace())["culprit"] == "total (prices.py)"
+
+
+def test_a_queue_can_name_an_application_that_npm_has_installed(queue):
+    queue.put(application_frames=["/node_modules/shop/", "!/shop/node_modules/"])
+    detail = ("TypeError: bad\n    at parse (/usr/lib/node_modules/shop/node_modules/zod/index.js:1:1)\n"
+              "    at total (/usr/lib/node_modules/shop/prices.js:2:1)\n")
+    assert cause_of(queue, detail)["culprit"] == "total (prices.js)"
+
+
+@pytest.mark.parametrize("package", ["io.shop", "org.shop"])
+def test_a_trace_of_the_java_library_needs_no_declaration(queue, package):
+    detail = f"java.lang.IllegalStateException: bad\n\tat {package}.Prices.total(Prices.java:3)\n"
+    assert cause_of(queue, detail)["culprit"] == f"{package}.Prices.total (Prices.java)"
