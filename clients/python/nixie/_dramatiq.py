@@ -6,7 +6,7 @@ from dramatiq import Middleware  # type: ignore[import]
 from ._application import package_of_handler
 from ._errors import describe
 from ._final_note import with_note
-from ._reporter import Reporter
+from ._reporter import Reporter, report_by_id
 
 
 def is_final(broker: Any, message: Any, error: BaseException) -> bool:
@@ -31,5 +31,8 @@ class ReportErrors(Middleware):  # type: ignore[misc]
             return
         actor = broker.actors.get(message.actor_name)
         package = None if actor is None else package_of_handler(actor.fn)
-        overrides = {"detail": with_note(describe(error)["detail"])} if is_final(broker, message, error) else {}
-        self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}), package, **overrides)
+        if is_final(broker, message, error):
+            self._reporter._report(error, lambda: (message.queue_name, {"message_id": message.message_id}), package,
+                                   detail=with_note(describe(error)["detail"]))
+        else:
+            report_by_id(self._reporter, message.queue_name, message.message_id, error, package)

@@ -130,3 +130,14 @@ class Reporter:
             sender.send(Report(queue_path(queue, "errors"), receipt, keys, fields, time.time(), threading.Event()))
         except Exception as problem:
             log.warning("cannot report %s to Nixie: %r", type(error).__name__, problem)
+
+
+def report_by_id(reporter: Reporter, queue: str, message_id: str, error: BaseException, package: str | None) -> None:
+    """An application may have replaced `report`, which takes no package."""
+    if getattr(reporter.report, "__func__", None) is ORIGINAL_REPORT:
+        reporter._report(error, lambda: (queue, {"message_id": message_id}), package)
+    else:
+        reporter.report(queue, message_id, error)
+
+
+ORIGINAL_REPORT = Reporter.report

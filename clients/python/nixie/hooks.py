@@ -12,7 +12,7 @@ from types import TracebackType
 from typing import Any
 
 from ._application import package_of_handler, package_of_module
-from ._reporter import SOLE_DELIVERY, Locator, Reporter
+from ._reporter import SOLE_DELIVERY, Locator, Reporter, report_by_id
 
 __all__ = ["Reporting", "amqp_properties", "celery", "dramatiq", "lambda_batch", "pika", "pubsub", "servicebus", "sqs"]
 
@@ -90,9 +90,6 @@ def lambda_batch(handler: Callable[[Any], object], *,
         raise TypeError("the handler must be a function, and not a generator")
     package = package_of_handler(handler)
 
-    def report(queue: str, message_id: str, error: Exception) -> None:
-        (reporter or _shared)._report(error, lambda: (queue, {"message_id": message_id}), package)
-
     def handle_batch(event: Mapping[str, Any], _context: object = None) -> dict[str, list[dict[str, str]]]:
         records = event["Records"]
         if not all(record.get("eventSource") == "aws:sqs" for record in records):
@@ -108,7 +105,7 @@ def lambda_batch(handler: Callable[[Any], object], *,
             except Exception as error:
                 failures.append({"itemIdentifier": message_id})
                 _log.error("message %s of %s failed", message_id, queue, exc_info=error)
-                report(queue, message_id, error)
+                report_by_id(reporter or _shared, queue, message_id, error, package)
         return {"batchItemFailures": failures}
 
     return functools.update_wrapper(handle_batch, handler)

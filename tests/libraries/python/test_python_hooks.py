@@ -225,6 +225,17 @@ def test_only_a_late_report_has_a_timestamp(nixie, proxy, monkeypatch):
     assert ["timestamp_ms" in json.loads(body) for _, _, body in proxy.requests] == [False, True]
 
 
+def test_lambda_calls_a_replaced_report(nixie):
+    reported = []
+
+    class Recorder(nixie.Reporter):
+        def report(self, queue, message_id, error):
+            reported.append((queue, message_id, type(error)))
+
+    nixie.hooks.lambda_batch(lambda record: 1 / 0, reporter=Recorder())({"Records": [record("7", "bad", "orders")]})
+    assert reported == [("orders", "7", ZeroDivisionError)]
+
+
 def test_lambda_refuses_a_generator(nixie):
     with pytest.raises(TypeError, match="generator"):
         nixie.hooks.lambda_batch(lambda record: (yield record))
