@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-var declaration = regexp.MustCompile(`\A(nixie-task .*\n)?nixie-application .*\n`)
+var declaration = regexp.MustCompile(`\A(nixie-task .*\n)?(nixie-(application|host) .*\n)+`)
 
 // mainModuleFolder matches the main module's folder in a frame, if that folder has a version. It is nil without build information.
 var mainModuleFolder = sync.OnceValue(func() *regexp.Regexp {

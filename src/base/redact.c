@@ -55,6 +55,17 @@ void redactor_release(struct redactor *r) {
     *r = (struct redactor){0};
 }
 
+bool redactor_has_part(const struct redactor *r, struct span text) {
+    for (size_t start = 0; text.n > 0 && start + text.n <= r->bytes.n; start++) {
+        size_t n = 0;
+        while (n < text.n && fold(r->bytes.p[start + n]) == fold(text.p[n]))
+            n++;
+        if (n == text.n)
+            return true;
+    }
+    return false;
+}
+
 static uint32_t *bucket_of(const struct redactor *r, const uint8_t *prefix, size_t bytes) {
     uint64_t key = 0;
     for (size_t i = 0; i < bytes; i++)

@@ -26,6 +26,8 @@ void redactor_release(struct redactor *r);
 
 /* True if the text quotes a whole value. Cut values are ignored, so that the author of a text cannot guess one byte by byte. */
 bool redactor_finds(struct redactor *r, struct span text);
+/* True if the text is a part of a value, as a host is of a URL. It may also be true across two values. */
+bool redactor_has_part(const struct redactor *r, struct span text);
 /* Appends the text with `placeholder` instead of each quotation. Returns false, and appends nothing, if it has none. */
 bool redactor_replace(struct redactor *r, struct span text, const char *placeholder,
                       struct buf *out);

@@ -1,6 +1,9 @@
 """The library's exceptions, and the conversion of any exception to the error fields of the HTTP API."""
 import math
+import contextlib
 import traceback
+import urllib.parse
+from typing import Any
 
 from ._arguments import Duration, seconds
 
@@ -10,6 +13,8 @@ CLASS_BYTES_MAX = 255
 # The server shortens a trace to 32 KiB and keeps the frames that matter. These limits only bound the request.
 TRACE_PART_BYTES_MAX = 8 * 1024
 TRACE_BYTES_MAX = 256 * 1024
+CAUSES_MAX = 100  # a chain can be a cycle
+REQUEST_ERRORS = ("httpx", "RequestError"), ("requests.exceptions", "RequestException")
 
 
 class NixieError(Exception):
@@ -70,6 +75,19 @@ def cut_middle(text: str, bytes_max: int) -> str:
     return data.decode(errors="ignore")
 
 
+def failed_host(error: BaseException) -> str | None:
+    """Returns the host of a request of httpx or Requests that has caused the error, unless its message names that host."""
+    cause: Any = error
+    with contextlib.suppress(Exception):  # such an error can lack its request
+        for _ in range(CAUSES_MAX):
+            if any((kind.__module__, kind.__name__) in REQUEST_ERRORS for kind in type(cause).__mro__):
+                host = urllib.parse.urlsplit(str(cause.request.url)).hostname
+                return None if not host or host in str(cause) else f"[{host}]" if ":" in host else host
+            if (cause := cause.__cause__) is None:
+                break
+    return None
+
+
 def describe(error: BaseException) -> dict[str, str]:
     """Returns `error_class`, `error` and `detail`, even if the exception cannot be printed."""
     subject = error.__cause__ if type(error) is PermanentError and error.__cause__ is not None else error
@@ -82,6 +100,8 @@ def describe(error: BaseException) -> dict[str, str]:
         parts = traceback.format_exception(error)
     except BaseException:
         parts = []
+    if host := failed_host(error):
+        parts.insert(0, f"nixie-host {host}\n")
     return {
         "error_class": truncate(name, CLASS_BYTES_MAX),
         "error": truncate(text or name, ERROR_BYTES_MAX),

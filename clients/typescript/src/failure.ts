@@ -11,6 +11,7 @@ const FRAMES_MAX = 50;
 const SUPPRESSED_MAX = 3;
 const CHAIN_MAX = 8; // a longer chain loses its middle
 const DEPTH_MAX = 1000; // a `cause` getter can return new errors forever
+const WORKER_FRAME = /#handle \(.*\bworker\.js:/;
 
 export interface Failure {
   error_class: string;
@@ -24,11 +25,22 @@ interface Exception {
   frames: string[];
   /** The `cause`, followed by the members of an AggregateError. */
   causes: unknown[];
+  /** Of a failed request, if the message does not name it. */
+  host?: string | undefined;
 }
 
 /** Cuts at a character boundary, and replaces unpaired surrogates. */
 export function truncate(text: string, maxBytes: number): string {
   return new TextDecoder().decode(Buffer.from(text.slice(0, maxBytes)).subarray(0, maxBytes), { stream: true });
+}
+
+/** Only Axios both omits the host from its messages and keeps the request. */
+function failedHost(thrown: unknown, message: string): string | undefined {
+  const { isAxiosError, config } = thrown as { isAxiosError?: unknown; config?: { url?: string; baseURL?: string } };
+  if (isAxiosError !== true) return undefined;
+  const url = [config?.url, config?.baseURL].find((text) => text !== undefined && URL.canParse(text));
+  const host = url && new URL(url).hostname;
+  return host && !message.includes(host) ? host : undefined;
 }
 
 /** Errors are recognized by their shape, because `instanceof` fails for those of another realm and for deserialized ones. */
@@ -52,6 +64,7 @@ function read(thrown: unknown): Exception {
       .slice(0, FRAMES_MAX)
       .map((line) => truncate(line.trim(), FRAME_MAX_BYTES)),
     causes: [cause, ...members].filter((value) => value !== undefined && value !== null),
+    host: failedHost(thrown, message),
   };
 }
 
@@ -73,14 +86,26 @@ function chainOf(thrown: unknown): [Exception, ...Exception[]] {
   return chain;
 }
 
+/**
+ * An error that is thrown before the handler's first `await` has the frames of the caller of `work`, but only if the worker was idle.
+ * That makes two causes of one validation error. Other errors keep those frames, because their stored causes depend on them.
+ */
+function dropCallersOfWorker(exception: Exception): void {
+  const last = exception.frames.map((frame) => WORKER_FRAME.test(frame)).lastIndexOf(true);
+  if (last >= 0) exception.frames.length = last + 1;
+}
+
 /** Never throws. */
 export function describe(thrown: unknown): Failure {
   try {
     const chain = chainOf(thrown);
+    if (chain.some(({ type }) => type.endsWith('ZodError'))) chain.forEach(dropCallersOfWorker);
     const lines = chain.flatMap((exception, index) => [
       ...format(exception, index > 0 ? 'Caused by: ' : '', ''),
       ...exception.causes.slice(1).flatMap((other) => format(read(other), 'Suppressed: ', '    ')),
     ]);
+    const host = chain.find((exception) => exception.host)?.host;
+    if (host) lines.unshift(`nixie-host ${host}`);
     // A plain PermanentError only marks its cause, which is the better description.
     const { type, message } = (chain[0].type === 'PermanentError' ? chain[1] : undefined) ?? chain[0];
     return { error_class: type, error: message || type, detail: lines.join('\n') };

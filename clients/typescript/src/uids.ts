@@ -46,7 +46,7 @@ export function outcomeOf(raw: RawOutcome): MessageOutcome {
     resultOmitted: raw.result_omitted,
     error: raw.last_error ?? undefined,
     errorClass: raw.error_class,
-    errorDetail: raw.detail?.replace(/^(nixie-task .*\n)?nixie-application .*\n/, '$1'), // that line is for the server
+    errorDetail: raw.detail?.replace(/^(nixie-task .*\n)?(nixie-(application|host) .*\n)+/, '$1'), // those lines are for the server
     ...(raw.outbox_behind && { outboxBehind: true }),
   };
 }

@@ -3,13 +3,13 @@
 #include "base/ascii.h"
 #include "base/hash.h"
 #include "base/le.h"
+#include "base/redact.h"
 #include "diagnosis/fingerprint/bundle.h"
 #include "diagnosis/fingerprint/title.h"
 #include "diagnosis/fingerprint/validation.h"
 #include "model/content/mask.h"
+#include "model/stacktrace/preamble.h"
 #include "model/stacktrace/trace.h"
-
-#include <strings.h>
 
 enum {
     FRAMES_HASHED = 5,
@@ -205,22 +205,17 @@ static void set_message_from_detail(struct failure_cause *c, struct span detail,
         c->message = text;
 }
 
-static bool is_masked(const struct failure_facts *f, struct span host) {
-    for (size_t i = 0; i + host.n <= f->masked_values.n; i++)
-        if (strncasecmp((const char *)f->masked_values.p + i, (const char *)host.p, host.n) == 0)
-            return true;
-    return false;
-}
-
 /* Often only a wrapper names the host. The outermost one knows it by its name, where the root cause has an address. */
 static void set_host(const struct failure_facts *f, const struct trace *t,
                      struct failure_cause *c) {
-    struct span host = host_find(f->error);
+    struct span host = host_check(preamble_read(shown_detail(f)).host);
+    if (host.n == 0)
+        host = host_find(f->error);
     for (size_t i = t != NULL ? t->count : 0; i-- > 0 && host.n == 0;)
         host = host_find(t->chain[i].message);
     if (host.n == 0 && c->message.p != f->error.p)
         host = host_find(c->message);
-    if (host.n > 0 && !is_masked(f, host))
+    if (f->masked_values == NULL || !redactor_has_part(f->masked_values, host))
         c->host = keep_text(host, c->host_bytes, sizeof c->host_bytes);
 }
 

@@ -33,13 +33,13 @@ struct failure_facts {
     enum reason reason;
     struct span fingerprint; /* the worker's own, or empty */
     struct span error_class, error, detail;
-    struct span masked_detail;       /* set if a mask hides part of the detail */
-    struct span masked_values;       /* the values that masks hide, joined; they change no key */
-    const struct json *frame_rules;  /* the queue's `application_frames`, or NULL */
-    struct frame_cache *frame_cache; /* or NULL; it changes no result */
-    struct span handler;             /* of a parked letter, as "header.NAME=VALUE"; or empty */
-    uint64_t candidates;             /* of an ambiguous letter, as a hash; or 0 */
-    bool is_counted;                 /* by an earlier release, in a group of its version */
+    struct span masked_detail;            /* set if a mask hides part of the detail */
+    const struct redactor *masked_values; /* those of the message, or NULL; they change no key */
+    const struct json *frame_rules;       /* the queue's `application_frames`, or NULL */
+    struct frame_cache *frame_cache;      /* or NULL; it changes no result */
+    struct span handler;                  /* of a parked letter, as "header.NAME=VALUE"; or empty */
+    uint64_t candidates;                  /* of an ambiguous letter, as a hash; or 0 */
+    bool is_counted;                      /* by an earlier release, in a group of its version */
 };
 
 /* The 64 bits of the key. Never 0. */

@@ -118,6 +118,10 @@ struct span host_find(struct span message) {
     return (struct span){0};
 }
 
+struct span host_check(struct span text) {
+    return leading_host(text).n == text.n ? text : (struct span){0};
+}
+
 bool host_is_in(struct span text, struct span host) {
     const uint8_t *start = text.p;
     for (const uint8_t *p; text.n > 0 && (p = memmem(text.p, text.n, host.p, host.n)) != NULL;) {

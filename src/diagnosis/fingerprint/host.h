@@ -9,5 +9,8 @@
  * many other errors link to their documentation. */
 struct span host_find(struct span message);
 
+/* Returns the text if all of it is a host, and otherwise an empty span. */
+struct span host_check(struct span text);
+
 /* True if the text has the host, and not only a longer name that contains it. */
 bool host_is_in(struct span text, struct span host);

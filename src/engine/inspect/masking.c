@@ -340,7 +340,7 @@ static struct failure_facts hide_in_facts(struct engine *e, struct failure_facts
                                                         &facts.fingerprint, true});
     if (detail.p != facts.detail.p)
         facts.masked_detail = detail;
-    facts.masked_values = buf_span(&e->masked.cause.quotes.hidden.bytes);
+    facts.masked_values = &e->masked.cause.quotes.hidden;
     return facts;
 }
 

@@ -68,6 +68,14 @@ static bool redact(struct quotes *q, struct span *text, size_t bytes_max, struct
     return true;
 }
 
+/* The error did not name the host that a library has declared, so that line must not reveal a part of a hidden URL. */
+static void hide_declared_host(struct quotes *q, struct span detail) {
+    const struct span host = preamble_read(detail).host;
+    if (host.n <= PREAMBLE_HOST_BYTES_MAX && redactor_has_part(&q->hidden, host) &&
+        !redactor_finds(&q->hidden, host))
+        redactor_add(&q->hidden, host);
+}
+
 /* A value such as "application/json" would otherwise make the trace's preamble unreadable. */
 static bool redact_detail(struct quotes *q, struct span *detail) {
     struct buf redacted = {.max = SIZE_MAX}, restored = {.max = SIZE_MAX};
@@ -110,6 +118,7 @@ bool quotes_hide_in_failure(struct quotes *q, struct failure_texts t) {
     /* The response of a webhook can be a page or a compressed body that repeats the request. */
     const bool is_response =
         t.error_class->n == strlen("Http422") && glob_match(span_str("Http*"), *t.error_class);
+    hide_declared_host(q, *t.detail);
     bool is_hidden = q->hides_errors && reduce_failure(q, t);
     is_hidden |= q->is_incomplete || is_response ? hide(t.detail) : redact_detail(q, t.detail);
     is_hidden |= q->is_incomplete ? hide(t.error) : redact(q, t.error, LIMIT_ERROR, &q->failure[1]);

@@ -4,15 +4,22 @@
 
 #define TASK "nixie-task "
 #define APPLICATION "nixie-application "
+#define HOST "nixie-host "
 
-struct span preamble_application(struct span text) {
-    if (span_starts_with(text, TASK))
-        (void)take_line(&text);
-    return remove_prefix(&text, APPLICATION) ? take_line(&text) : (struct span){0};
+static struct span take_value(struct span *text, const char *label) {
+    return remove_prefix(text, label) ? take_line(text) : (struct span){0};
+}
+
+struct preamble preamble_read(struct span text) {
+    struct preamble p = {.rest = text};
+    (void)take_value(&p.rest, TASK);
+    p.application = take_value(&p.rest, APPLICATION);
+    p.host = take_value(&p.rest, HOST);
+    return p;
 }
 
 void preamble_restore_labels(struct span original, struct span masked, struct buf *out) {
-    static const char *const labels[] = {TASK, APPLICATION};
+    static const char *const labels[] = {TASK, APPLICATION, HOST};
     for (size_t i = 0; i < sizeof labels / sizeof *labels; i++) {
         const struct span line = before_word(masked, "\n"), value = after_word(line, " ");
         if (!span_starts_with(original, labels[i]) || value.n == 0 || line.n == masked.n)

@@ -340,7 +340,7 @@ bool trace_scan(struct trace_scanner *s, struct trace_entry *ret) {
     if (s->rest.n == 0)
         return false;
     if (!s->has_begun && !s->is_legacy)
-        s->application = preamble_application(s->rest);
+        s->application = preamble_read(s->rest).application;
     s->has_begun = true;
     *ret = (struct trace_entry){.raw = s->rest};
     ret->text = trace_trim_line(take_line(&s->rest), &ret->indent);

@@ -8,6 +8,7 @@
 #include "model/stacktrace/heading.h"
 #include "model/stacktrace/killed.h"
 #include "model/stacktrace/own_package.h"
+#include "model/stacktrace/preamble.h"
 #include "model/stacktrace/scan.h"
 
 struct parser {
@@ -640,6 +641,7 @@ const struct trace_frame *trace_culprit(const struct trace *t) {
 }
 
 struct span trace_leading_text(struct span text) {
+    text = preamble_read(text).rest;
     struct trace_scanner s = {.rest = text};
     size_t bytes = 0;
     for (struct trace_entry e; trace_scan(&s, &e) && !e.is_frame;)

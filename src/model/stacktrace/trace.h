@@ -72,7 +72,7 @@ bool trace_parse_legacy(struct span text, const struct json *rules, struct trace
  * result points into the text. */
 bool trace_parse_dotnet_headings(struct span text, struct trace *ret);
 
-/* Returns the text before the first frame, or all of a text that has none, without white space at its ends. */
+/* Returns the text before the first frame, or all of a text that has none, without a preamble and without white space at its ends. */
 struct span trace_leading_text(struct span text);
 
 /* Returns the exception that names the failure. `t` is not empty. */

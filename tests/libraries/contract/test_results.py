@@ -245,10 +245,10 @@ def test_a_dead_job_has_its_error(work, connect, queue, has_dead_letter_queue):
 
 
 @pytest.mark.parametrize("task", ["", "nixie-task shop.bill\n"])
-def test_an_error_lacks_the_declaration_of_an_installed_application(connect, queue, task):
+def test_an_error_lacks_the_declarations_for_the_server(connect, queue, task):
     producer, trace = connect(), "TypeError: bad\nnixie-application /quoted/\n"
     enqueue(producer, queue, "doomed")
-    queue.fail(queue.claim(), permanent=True, detail=f"{task}nixie-application /venv/shop/\n{trace}")
+    queue.fail(queue.claim(), permanent=True, detail=f"{task}nixie-application /venv/shop/\nnixie-host tax.example\n{trace}")
     assert outcome(producer, queue, "doomed")["error_detail"] == task + trace
 
 

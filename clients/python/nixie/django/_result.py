@@ -150,7 +150,7 @@ def _errors(message: Document, state: str) -> list[TaskError]:
     """The message has only its newest error."""
     errors = []
     if message.get("last_error") is not None:
-        trace = re.sub(r"\A(nixie-task .*\n)?(nixie-application .*\n)?", "", message.get("detail", ""))
+        trace = re.sub(r"\A(nixie-task .*\n)?(nixie-(application|host) .*\n)*", "", message.get("detail", ""))
         errors.append(TaskError(exception_class_path=_class_path(message.get("error_class", ""), trace),
                                 traceback=trace or message["last_error"]))
     if state == "discarded":

@@ -20,6 +20,11 @@ def timeout(host):
     return {"error": "failed", "detail": python("TimeoutError: timed out") + cause + python(f"ReadTimeout: Pool(host='{host}', port=443): no answer")}
 
 
+def declared(host):
+    """As the libraries send an error that lacks the host."""
+    return {"error": "timed out", "detail": f"nixie-host {host}\n" + python("ReadTimeout: timed out")}
+
+
 def title(queue, key):
     return queue.client.group(key)["title"]
 
@@ -52,6 +57,21 @@ def test_the_host_comes_from_a_wrapper(queue):
     assert title(queue, key) == "TimeoutError: timed out" + LABEL
     assert die(queue, **timeout("eu." + HOST)) == key
     assert title(queue, key) == "TimeoutError: timed out"
+
+
+def test_a_library_declares_the_host(queue):
+    key = die(queue, **declared(HOST))
+    assert title(queue, key) == "ReadTimeout: timed out" + LABEL
+    assert die(queue, **declared("not a host")) == die(queue, "timed out", detail=python("ReadTimeout: timed out")) == key
+    assert title(queue, key) == "ReadTimeout: timed out"
+
+
+def test_a_declared_host_does_not_reveal_a_masked_url(queue):
+    queue.put(mask=["payload.to"])
+    queue.enqueue(json.dumps({"to": f"https://{HOST}/hook"}))
+    letter = queue.fail(queue.claim(), permanent=True, **declared(HOST))
+    assert queue.read(letter)["detail"].startswith("nixie-host [masked]\nTraceback")
+    assert "partner" not in json.dumps([letter, queue.letters(), queue.attempts(letter), queue.groups()])
 
 
 def test_an_ipv6_address_is_a_host(queue):
@@ -111,7 +131,7 @@ def retry(queue, failure):
     return queue.groups(retrying="yes")[0]["title"]
 
 
-@pytest.mark.parametrize("failure", [status, timeout])
+@pytest.mark.parametrize("failure", [status, timeout, declared])
 def test_retrying_messages_must_share_the_host_too(queue, failure):
     assert [retry(queue, failure(HOST)) for _ in range(30)][-1].endswith(LABEL)
     assert "partner" not in retry(queue, failure(OTHER))
@@ -149,7 +169,7 @@ def test_a_part_of_a_split_cause_has_no_host(queue):
     assert part != key and "partner" not in title(queue, part)
 
 
-@pytest.mark.parametrize("failure", [status, timeout])
+@pytest.mark.parametrize("failure", [status, timeout, declared])
 @pytest.mark.parametrize("mask,value", [("payload.to", HOST), ("payload.to", "partner"), ("payload.to", f"HTTPS://{HOST.upper()}/hook"),
                                         ("error", "anything")])
 @pytest.mark.parametrize("is_set_later", [False, True])

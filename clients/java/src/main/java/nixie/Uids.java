@@ -74,9 +74,9 @@ final class Uids {
                 withoutDeclaration(found.path("detail").textValue()));
     }
 
-    /** Removes the line with which a library tells the server where an application is installed. */
+    /** Removes the lines with which a library tells the server where an application is installed, and which host has failed. */
     private static String withoutDeclaration(String detail) {
-        return detail == null ? null : detail.replaceFirst("\\A(nixie-task .*\n)?nixie-application .*\n", "$1");
+        return detail == null ? null : detail.replaceFirst("\\A(nixie-task .*\n)?(nixie-(application|host) .*\n)+", "$1");
     }
 
     static boolean cancel(Transport transport, String queue, String uid) {
