@@ -20,6 +20,9 @@ struct source_intake;
  * Free the result before the engine. */
 struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
                                   struct span permitted, int64_t workers_since);
+/* Compares the cause's recent letters with its earlier ones. Without earlier ones, both samples are empty and `*ret_since` is 0. */
+struct comparison *comparison_new_recent(struct engine *e, uint64_t cause, struct span permitted,
+                                         int64_t *ret_since);
 void comparison_free(struct comparison *c);
 
 void comparison_read(struct comparison *c);

@@ -28,11 +28,15 @@ struct diagnosis {
     const struct difference *results;
     size_t result_count;
     int64_t began_at;
+    int64_t recent_since;        /* 0 unless recent letters are compared with earlier ones */
     const char *neighbors_error; /* set by the caller; may be NULL */
 };
 
 /* `permitted` are the caller's queue patterns. */
 void diagnosis_begin(struct diagnosis *d, struct service *s, uint64_t key, struct span permitted);
+/* The same for a comparison of the cause's recent letters with its earlier ones, which is never stored. */
+void diagnosis_begin_recent(struct diagnosis *d, struct service *s, uint64_t key,
+                            struct span permitted);
 /* After comparison_prepare; any thread. */
 void diagnosis_rank(struct diagnosis *d);
 /* Stores the result, unless the stored one is better. Appends that of the two to `reply` as JSON. */

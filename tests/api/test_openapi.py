@@ -269,6 +269,8 @@ def provoke_letters(client, queue):
     yield one("get", "/groups/{key}", key=unknown_key)
     yield one("get", "/groups/{key}/differences", key=key)
     yield one("get", "/groups/{key}/differences", key=unknown_key)
+    yield one("get", "/groups/{key}/differences", key=key, headers={"Nixie-Baseline": "earlier"})
+    yield one("get", "/groups/{key}/differences", key=key, headers={"Nixie-Baseline": "x"})
     yield one("patch", "/groups/{key}", {"owner": "ann"}, key=key)
     yield one("patch", "/groups/{key}", {"owner": "ann"}, key=unknown_key)
     yield one("patch", "/groups/{key}", {}, key=key)

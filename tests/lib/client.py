@@ -259,7 +259,7 @@ def check_group(g):
     assert (len(minutes), len(hours), sum(minutes), sum(hours)) == (60, 24, g["last_hour"], g["last_day"]), g
     rules = {"muted", "regrouping", "merged_into", "split_by", "split_from", "moved_to"}
     g = {name: value for name, value in g.items() if name not in rules}
-    assert set(g) - {"source_queue", "stored_in", "culprit", "distinction", "retrying", "acknowledged_until"} == GROUP, g
+    assert set(g) - {"source_queue", "stored_in", "culprit", "distinction", "retrying", "acknowledged_until", "lines", "examined"} == GROUP, g
     assert GROUP_KEY.match(g["key"]) and g["title"] and g["queue"] and g["reason"] in REASONS, g
     check_times(g, ("first_seen", "last_seen", "state_at", "regressed_at"))
     assert g["first_seen"] <= g["last_seen"] and g["last_hour"] <= g["last_day"] <= g["total"], g

@@ -4,12 +4,17 @@
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
+#include "api/work.h"
 
+#include "base/mem.h"
 #include "diagnosis/fingerprint/fingerprint.h"
 #include "diagnosis/fingerprint/title.h"
+#include "engine/failure_lines.h"
 #include "engine/group_list.h"
 #include "model/content/path.h"
 #include "model/policy/group_by.h"
+
+#include <stdlib.h>
 
 /* -- as shown -------------------------------------------------------------------------------- */
 
@@ -116,11 +121,10 @@ static void put_title(struct json_writer *w, struct span title, bool hides_value
     buf_release(&text);
 }
 
-void view_group(const struct group_view *g, bool hides_values, struct distinctions *d,
-                struct json_writer *w) {
+static void put_members(const struct group_view *g, bool hides_values, struct distinctions *d,
+                        struct json_writer *w) {
     char key[GROUP_KEY_SIZE];
     group_key_write(g->key, key);
-    json_begin(w, '{');
     view_str(w, "key", key);
     view_text(w, "queue", g->queue);
     if (g->stored_in.n > 0) {
@@ -147,7 +151,41 @@ void view_group(const struct group_view *g, bool hides_values, struct distinctio
     view_number_or_null(w, "newest_id", g->newest);
     view_number_or_null(w, "oldest_id", g->oldest);
     put_retrying(w, &g->retrying);
+}
+
+void view_group(const struct group_view *g, bool hides_values, struct distinctions *d,
+                struct json_writer *w) {
+    json_begin(w, '{');
+    put_members(g, hides_values, d, w);
     json_end(w, '}');
+}
+
+static void put_line(struct json_writer *w, const struct failure_line *line) {
+    json_begin(w, '{');
+    view_text(w, "culprit", line->culprit);
+    view_number(w, "line", line->line);
+    view_number(w, "count", line->count);
+    view_number(w, "newest_id", line->newest_id);
+    json_name(w, "versions");
+    json_begin(w, '[');
+    for (size_t i = 0; i < line->version_count; i++)
+        json_put_string(w, line->versions[i]);
+    json_end(w, ']');
+    json_end(w, '}');
+}
+
+/* Only if there are several. */
+static void put_lines(struct json_writer *w, struct failure_lines *f) {
+    const struct failure_line *lines;
+    const size_t count = failure_lines_finish(f, &lines);
+    if (count < 2)
+        return;
+    json_name(w, "lines");
+    json_begin(w, '[');
+    for (size_t i = 0; i < count; i++)
+        put_line(w, &lines[i]);
+    json_end(w, ']');
+    view_number(w, "examined", failure_lines_examined(f));
 }
 
 /* -- one ------------------------------------------------------------------------------------- */
@@ -169,24 +207,74 @@ static bool read_key(struct call *c, uint64_t *ret_key) {
     return false;
 }
 
+/* `lines` may be NULL. */
+static void write_group(struct engine *e, const struct group_view *g, bool hides_values,
+                        struct failure_lines *lines, struct buf *out) {
+    struct json_writer w;
+    struct distinctions d = {.engine = e};
+    json_writer_init(&w, out);
+    json_begin(&w, '{');
+    put_members(g, hides_values, &d, &w);
+    if (lines != NULL)
+        put_lines(&w, lines);
+    json_end(&w, '}');
+    distinctions_release(&d);
+}
+
 static void reply_group(struct call *c, uint64_t key) {
     struct group_view g;
     enum err e = engine_group(call_engine(c), c->now, key, &g);
-    if (e != OK) {
+    if (e == OK)
+        write_group(call_engine(c), &g, !may_read_letters(c, &g), NULL, c->reply.body);
+    else
         reply_error(&c->reply, e);
-        return;
-    }
-    struct json_writer w;
-    json_writer_init(&w, c->reply.body);
-    struct distinctions d = {.engine = call_engine(c)};
-    view_group(&g, !may_read_letters(c, &g), &d, &w);
-    distinctions_release(&d);
+}
+
+struct line_search {
+    struct work work; /* first */
+    uint64_t key;
+    struct failure_lines *lines;
+};
+
+static bool step_line_search(struct work *work) {
+    const struct line_search *k = (struct line_search *)work;
+    struct service *s = work->api->service;
+    if (!failure_lines_step(k->lines, s->engine))
+        return false;
+    struct group_view g;
+    const enum err e = engine_group(s->engine, service_now(s), k->key, &g);
+    if (e == OK)
+        write_group(s->engine, &g, false, k->lines, work->reply.body);
+    else
+        reply_error(&work->reply, e);
+    return true;
+}
+
+static void release_line_search(struct work *work) {
+    failure_lines_free(((struct line_search *)work)->lines);
+    free(work);
+}
+
+/* The culprit is that of the first letter. The others can only differ in having one if the cause is explicit. */
+static bool may_have_several_lines(const struct group_view *g) {
+    return g->count + g->retrying.count > 1 && (g->culprit.n > 0 || g->is_explicit);
 }
 
 void handle_group(struct call *c) {
     uint64_t key;
-    if (read_key(c, &key))
+    struct group_view g;
+    if (!read_key(c, &key))
+        return;
+    if (engine_group(call_engine(c), c->now, key, &g) != OK || !may_read_letters(c, &g) ||
+        !may_have_several_lines(&g)) {
         reply_group(c, key);
+        return;
+    }
+    struct line_search *k = mem_alloc(sizeof *k);
+    k->work = (struct work){.step = step_line_search, .release = release_line_search};
+    k->key = key;
+    k->lines = failure_lines_new(call_engine(c), key, call_queues(c));
+    work_begin(c, &k->work);
 }
 
 /* Text, or null for none; true when it is given. */

@@ -17,7 +17,8 @@ enum baseline {
     BASELINE_SUCCEEDED,
     BASELINE_NEIGHBORS,    /* records of the broker that the consumer passed without a failure */
     BASELINE_OTHER_CAUSES, /* other dead letters from the same queue of the broker */
-    BASELINE_NONE,         /* the results are the fields that the error names */
+    BASELINE_EARLIER, /* the earlier letters of the cause; only the recent ones are on the other side */
+    BASELINE_NONE, /* the results are the fields that the error names */
 };
 
 /* Of two equally large differences, the earlier kind ranks first. */

@@ -267,6 +267,8 @@ static bool suits_baseline(const struct ranking *r, const struct finding *f) {
                f->field->is_on_side[SAMPLE_SUCCESSES];
     case BASELINE_OTHER_CAUSES:
         return !r->is_outage && (f->is_named || !may_mirror_other_cause(r, f));
+    case BASELINE_EARLIER: /* the beginnings of timestamps and the lengths of counters change with time alone */
+        return f->kind != DIFFERENCE_PREFIX && f->kind != DIFFERENCE_LENGTH_AT_LEAST;
     case BASELINE_NONE:
         /* Many errors mention a value only as context. */
         return !r->is_outage && f->is_named && is_clear(f) &&
@@ -286,6 +288,9 @@ static bool is_plausible(const struct ranking *r, const struct finding *f) {
     if (f->kind >= DIFFERENCE_TRAIT && !f->is_named &&
         (share(f, SAMPLE_SUCCESSES) > FEW || f->type == FIELD_OBJECT))
         return false;
+    /* The remaining rules reject what changes with time, which is the question of this baseline. */
+    if (r->d->baseline == BASELINE_EARLIER)
+        return true;
     if (r->is_outage ? error_names(r->d, f) && is_absence(f) : f->is_named)
         return true;
     /* Values drift with time, but types do not. */

@@ -28,6 +28,12 @@ void diagnosis_begin(struct diagnosis *d, struct service *s, uint64_t key, struc
         success_tally_each(tally, g.source, from, to, add_worker, d->differences);
 }
 
+void diagnosis_begin_recent(struct diagnosis *d, struct service *s, uint64_t key,
+                            struct span permitted) {
+    *d = (struct diagnosis){.differences = differences_new()};
+    d->comparison = comparison_new_recent(s->engine, key, permitted, &d->recent_since);
+}
+
 void diagnosis_rank(struct diagnosis *d) {
     comparison_parse(d->comparison, d->differences);
     d->result_count = differences_rank(d->differences, &d->results);
@@ -86,6 +92,7 @@ static void put_difference(struct json_writer *w, const struct difference *d, bo
 static void write_report(const struct diagnosis *k, struct buf *out) {
     static const char *const names[] = {[BASELINE_NEIGHBORS] = "neighbors",
                                         [BASELINE_OTHER_CAUSES] = "other_causes",
+                                        [BASELINE_EARLIER] = "earlier",
                                         [BASELINE_NONE] = "none"};
     const enum baseline baseline = differences_baseline(k->differences);
     const bool has_successes = compares_successes(k);
@@ -99,6 +106,11 @@ static void write_report(const struct diagnosis *k, struct buf *out) {
         member_put_number(&w, "others", compared);
     if (baseline != BASELINE_SUCCEEDED)
         member_put_text(&w, "baseline", span_str(names[baseline]));
+    if (k->recent_since != 0) {
+        char time[TIME_TEXT_SIZE];
+        time_format(k->recent_since, time);
+        member_put_text(&w, "recent_since", span_str(time));
+    }
     if (k->neighbors_error != NULL)
         member_put_text(&w, "neighbors_error", span_str(k->neighbors_error));
     json_name(&w, "differences");
@@ -108,7 +120,8 @@ static void write_report(const struct diagnosis *k, struct buf *out) {
     }
     json_begin(&w, '[');
     for (size_t i = 0; i < k->result_count; i++)
-        put_difference(&w, &k->results[i], baseline == BASELINE_OTHER_CAUSES);
+        put_difference(&w, &k->results[i],
+                       baseline == BASELINE_OTHER_CAUSES || baseline == BASELINE_EARLIER);
     json_end(&w, ']');
     json_end(&w, '}');
 }
@@ -183,6 +196,10 @@ static void store(const struct diagnosis *d, struct service *s, uint64_t size, s
 }
 
 void diagnosis_finish(const struct diagnosis *d, struct service *s, struct buf *reply) {
+    if (differences_baseline(d->differences) == BASELINE_EARLIER) {
+        write_report(d, reply);
+        return;
+    }
     const uint64_t size = !compares_successes(d)
                               ? 0
                               : MIN(differences_sample_size(d->differences, SAMPLE_LETTERS),

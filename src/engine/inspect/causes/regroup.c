@@ -3,6 +3,7 @@
 
 #include "base/number.h"
 #include "engine/damage.h"
+#include "engine/inspect/causes/cause_letters.h"
 #include "engine/inspect/causes/group_by.h"
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/groups.h"
@@ -167,25 +168,6 @@ void letter_regroup(struct engine *e, int64_t now, const struct slot *s, enum re
 
 /* -- the pass ---------------------------------------------------------------------------------- */
 
-static bool is_before(const struct letter *a, const struct letter *b) {
-    return a->died_at != b->died_at ? a->died_at < b->died_at : a->dead_seq < b->dead_seq;
-}
-
-/* The oldest letter of the cause after the cursor, or NULL. */
-static const struct letter *next_letter(const struct engine_state *st,
-                                        const struct regroup_cursor *at) {
-    const struct letter *next = NULL;
-    for (const struct group *g = NULL; (g = cause_next_in(st, at->key, NULL, g));) {
-        const struct letter_set *sets[] = {&g->dead, &g->moved};
-        for (size_t k = 0; k < 2; k++) {
-            const uint32_t i = letters_above(st, sets[k], at->after);
-            if (i != 0 && (next == NULL || is_before(letter_at(st, i), next)))
-                next = letter_at(st, i);
-        }
-    }
-    return next;
-}
-
 /* The primary group of the cause in progress, or of the next one with a task; NULL after the last. */
 static const struct group *current_cause(struct engine *e) {
     const struct group *g = cause_primary(&e->st, e->regroup.key);
@@ -227,12 +209,13 @@ bool engine_regroup_step(struct engine *e, int64_t now) {
         const struct group *g = current_cause(e);
         if (g == NULL || is_disk_behind(e) || !log_has_room(e->log, LOG_USE_OPTIONAL, REGROUP_ROOM))
             return false;
-        const struct letter *l = next_letter(&e->st, &e->regroup);
+        const struct letter *l =
+            cause_letter_after(&e->st, e->regroup.key, (struct span){0}, e->regroup.after);
         if (l != NULL) {
             const struct slot *s = slot_at(&e->st, l->slot);
             if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
                 return false;
-            e->regroup.after = (struct letter_place){l->died_at, l->dead_seq};
+            e->regroup.after = letter_place_of(l);
             letter_regroup(e, now, s, g->image.rules.task);
         } else {
             struct record_group image = g->image;

@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "engine/inspect/causes/cause_letters.h"
 #include "engine/inspect/causes/retry_views.h"
 #include "engine/inspect/handlers.h"
 #include "engine/inspect/mask_scope.h"
@@ -281,8 +282,7 @@ static void choose_successes(struct comparison *c, const struct engine *e, const
     }
 }
 
-struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
-                                  struct span permitted, int64_t workers_since) {
+static struct comparison *comparison_alloc(struct engine *e, uint64_t cause) {
     struct comparison *c = mem_alloc(sizeof *c);
     c->sides[SAMPLE_LETTERS].items = mem_alloc(DIFFERENCES_LETTERS_MAX * sizeof(struct item));
     c->sides[SAMPLE_SUCCESSES].items = mem_alloc(DIFFERENCES_SUCCESSES_MAX * sizeof(struct item));
@@ -292,6 +292,12 @@ struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
     c->neighbors = neighbors_new();
     c->fetch = log_fetch_new(e->log);
     c->basis = (struct comparison_basis){.cause = cause, .queues.max = SIZE_MAX};
+    return c;
+}
+
+struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
+                                  struct span permitted, int64_t workers_since) {
+    struct comparison *c = comparison_alloc(e, cause);
     uint64_t ids[2 * DIFFERENCES_LETTERS_MAX];
     const size_t count = find_failed(e, now, cause, permitted, ids);
     const struct queue *q = cause_owner(&e->st, cause);
@@ -309,6 +315,33 @@ struct comparison *comparison_new(struct engine *e, int64_t now, uint64_t cause,
     const struct cursor earlier = {.st = &e->st, .queue = q, .arrival = newest + 1};
     (void)choose_failures(c, later, LATER_FAILURES_MAX);
     c->has_oldest_failure = choose_failures(c, earlier, EARLIER_FAILURES_MAX);
+    return c;
+}
+
+/* Adds the newest letters that died before `place`, and not before `since`. */
+static void choose_period(struct comparison *c, const struct engine *e, struct span permitted,
+                          enum sample_side side, int64_t since, struct letter_place place) {
+    const size_t max = side == SAMPLE_LETTERS ? DIFFERENCES_LETTERS_MAX : DIFFERENCES_SUCCESSES_MAX;
+    while (c->sides[side].count < max) {
+        const struct letter *l = cause_letter_before(&e->st, c->basis.cause, permitted, place);
+        if (l == NULL || l->died_at < since)
+            return;
+        (void)add_item(e, &c->sides[side], slot_at(&e->st, l->slot));
+        place = letter_place_of(l);
+    }
+}
+
+struct comparison *comparison_new_recent(struct engine *e, uint64_t cause, struct span permitted,
+                                         int64_t *ret_since) {
+    struct comparison *c = comparison_alloc(e, cause);
+    c->baseline = BASELINE_EARLIER;
+    int64_t since;
+    *ret_since = 0;
+    if (!cause_recent_since(&e->st, cause, permitted, &since))
+        return c;
+    choose_period(c, e, permitted, SAMPLE_LETTERS, since, PLACE_LAST);
+    choose_period(c, e, permitted, SAMPLE_SUCCESSES, INT64_MIN, (struct letter_place){since, 0});
+    *ret_since = since;
     return c;
 }
 
@@ -441,6 +474,10 @@ static void choose_neighbors(struct comparison *c) {
     neighbors_choose(c->neighbors, DIFFERENCES_SUCCESSES_MAX, c->has_oldest_failure);
 }
 
+static bool compares_letters(const struct comparison *c) {
+    return c->baseline == BASELINE_OTHER_CAUSES || c->baseline == BASELINE_EARLIER;
+}
+
 void comparison_read(struct comparison *c) {
     read_sample(c->fetch, &c->sides[SAMPLE_LETTERS], true);
     if (is_collected(&c->sides[SAMPLE_LETTERS])) {
@@ -449,7 +486,7 @@ void comparison_read(struct comparison *c) {
         c->baseline = BASELINE_SUCCEEDED;
         sample_clear(&c->sides[SAMPLE_SUCCESSES]);
     }
-    read_sample(c->fetch, &c->sides[SAMPLE_SUCCESSES], c->baseline == BASELINE_OTHER_CAUSES);
+    read_sample(c->fetch, &c->sides[SAMPLE_SUCCESSES], compares_letters(c));
     log_fetch_pause(c->fetch);
 }
 
@@ -616,8 +653,7 @@ void comparison_parse(struct comparison *c, struct differences *d) {
     differences_set_baseline(d, c->baseline);
     for (enum sample_side side = 0; side < SAMPLE_SIDES; side++)
         for (size_t i = 0; i < c->sides[side].count; i++)
-            if (c->baseline != BASELINE_OTHER_CAUSES ||
-                origin_of(&c->sides[side].items[i]) == origin)
+            if (!compares_letters(c) || origin_of(&c->sides[side].items[i]) == origin)
                 parse_item(&p, &c->sides[side].items[i], side, d);
     reader_release(&p.reader);
     payload_decoder_release(&p.decoder);
