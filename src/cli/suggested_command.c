@@ -31,18 +31,26 @@ static void add_queue(struct buf *out, struct span queue) {
     buf_release(&shown);
 }
 
+void command_add_queue(struct buf *out, const struct cli *cli, struct span queue,
+                       struct span arguments, const char *options) {
+    const bool looks_like_option = span_starts_with(queue, "-");
+    if (!looks_like_option) {
+        add_queue(out, queue);
+        buf_add_span(out, arguments);
+    }
+    buf_add_str(out, options);
+    command_add_server_options(out, cli);
+    if (looks_like_option) {
+        buf_add_str(out, " --");
+        add_queue(out, queue);
+        buf_add_span(out, arguments);
+    }
+}
+
 /* The settings of a --set stay out of it: they may contain secrets, or a null that --put refuses. */
 void command_suggest_creating(const struct cli *cli, const char *queue) {
-    const bool looks_like_option = queue[0] == '-';
     struct buf line = {.max = SIZE_MAX};
-    if (!looks_like_option)
-        add_queue(&line, span_str(queue));
-    buf_add_str(&line, " --put -");
-    command_add_server_options(&line, cli);
-    if (looks_like_option) {
-        buf_add_str(&line, " --");
-        add_queue(&line, span_str(queue));
-    }
+    command_add_queue(&line, cli, span_str(queue), span_str(""), " --put -");
     cli_note(cli, "to create the queue first, run: echo '{}' | nixie queues%.*s", (int)line.n,
              (const char *)line.p);
     buf_release(&line);

@@ -29,6 +29,7 @@ static const struct baseline *baseline_of(const struct json *comparison) {
         {"neighbors", "succeeded", "neighboring record without a failure",
          "neighboring records without a failure"},
         {"other_causes", "others", "letter of another cause", "letters of other causes"},
+        {"earlier", "others", "earlier letter", "earlier letters"},
         {"none", NULL, NULL, NULL},
         {NULL, "succeeded", "succeeded message", "succeeded messages"},
     };
@@ -60,18 +61,26 @@ static void print_difference(const struct json *difference, const struct baselin
 
 static void add_comparison_title(const struct json *comparison, const struct baseline *b,
                                  bool has_differences, bool has_retries, struct buf *text) {
+    const struct span since = reply_text(comparison, "recent_since");
     if (b->member == NULL) {
         buf_add_str(text, "There are no succeeded messages to compare with. ");
         buf_add_str(text, has_differences ? "The error points to these fields:"
                                           : "The error points to no field.");
     } else if (!has_differences && reply_count(comparison, b->member) == 0) {
-        buf_add_str(text, "The queue holds no succeeded messages to compare with.");
+        buf_add_str(text, since.n > 0
+                              ? "There are no earlier letters of the same origin to compare with."
+                              : "The queue holds no succeeded messages to compare with.");
     } else {
         buf_add_str(text, has_differences ? "Differences between "
                                           : "No significant difference between ");
         text_add_counted(reply_count(comparison, "letters"),
-                         has_retries ? "failed message and " : "dead letter and ",
-                         has_retries ? "failed messages and " : "dead letters and ", text);
+                         has_retries ? "failed message" : "dead letter",
+                         has_retries ? "failed messages" : "dead letters", text);
+        if (since.n > 0) {
+            buf_add_str(text, " since ");
+            when_add(since, text);
+        }
+        buf_add_str(text, " and ");
         text_add_counted(reply_count(comparison, b->member), b->singular, b->plural, text);
         if (reply_text(comparison, "computed_at").n > 0) {
             buf_add_str(text, ", as of ");

@@ -1,4 +1,4 @@
-/* Prints how the messages of a cause differ from those that have succeeded. */
+/* Prints how the messages of a cause differ from those of a baseline. */
 #pragma once
 
 #include "base/json.h"

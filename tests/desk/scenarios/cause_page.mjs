@@ -32,6 +32,14 @@ export async function rootCauseThenDifferencesThenTrace(ui, api) {
   await ui.sees(/^20 matching dead letters/);
 }
 
+export async function severalLinesAreListed(ui, api) {
+  const failure = (line) => ({ detail: `TypeError: null\n    at render (/app/bill.js:${line}:9)` });
+  await api.deadLetters('orders', 2, {}, failure(17));
+  const { cause } = await api.deadLetters('orders', 1, {}, failure(58));
+  await ui.open(`cause/${cause}`);
+  await ui.sees(/Lines render \(bill.js\), line 58: 1 of 3 examined render \(bill.js\), line 17: 2 of 3 examined/);
+}
+
 export async function furtherDifferencesAreFolded(ui, api) {
   const message = (value) => ({ payload: JSON.stringify({ a: value, b: value, c: value, d: value }) });
   const { cause } = await api.deadLetters('orders', 20, message('x'), { error_class: 'ValueError' });

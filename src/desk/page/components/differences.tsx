@@ -15,6 +15,7 @@ const BASELINES = {
   succeeded: ['succeeded message', 'succeeded messages'],
   neighbors: ['neighboring record', 'neighboring records'],
   other_causes: ['letter of another cause', 'letters of other causes'],
+  earlier: ['earlier letter', 'earlier letters'],
 };
 
 /** Loads apart from the page, and for a source less often, because the server may have to ask the broker. */

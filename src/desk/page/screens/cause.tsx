@@ -136,6 +136,7 @@ function RootCause({ group, letter, failure }: { group: Group; letter?: Message;
   const facts = {
     error: !isRepeated && root,
     culprit: trace?.culprit ? describeFrame(trace.culprit) : group.culprit,
+    lines: group.lines?.map((x) => `${x.culprit}, line ${x.line}: ${x.count} of ${group.examined} examined`),
     reported: reported && root && !root.endsWith(reported) && !reported.endsWith(root) && withoutPackage(reported),
   };
   if (!Object.values(facts).some(Boolean)) return null;
@@ -145,6 +146,11 @@ function RootCause({ group, letter, failure }: { group: Group; letter?: Message;
         <Facts>
           <Fact label="Error">{facts.error && <code>{facts.error}</code>}</Fact>
           <Fact label="Culprit">{facts.culprit && <code>{facts.culprit}</code>}</Fact>
+          <Fact label="Lines">
+            {facts.lines?.map((text) => (
+              <div key={text}>{text}</div>
+            ))}
+          </Fact>
           <Fact label="Reported">{facts.reported}</Fact>
         </Facts>
       </div>
