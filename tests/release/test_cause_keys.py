@@ -1,16 +1,14 @@
 """The cause keys of release 0.4 stay valid, also for traces that it misread."""
-import contextlib
 import json
 
 import pytest
 
-from lib.client import T0
 from lib.crashes import CRASHES, NODE, python
 from lib.observe import eventually
 from lib.server import Server
 
+from .cause_keys import connected, keys_of
 from .conftest import Released
-from .storage import Plain
 
 pytestmark = pytest.mark.parametrize("release", ["22a81d51"], indirect=True)
 
@@ -23,16 +21,6 @@ MISREAD = [
     # These two share a learned pattern.
     *(python(f'  File "/var/task/urllib3/util.py", line 9, in connect\nOSError: the mailbox for {user} is full') for user in ("ann", "bob")),
 ]
-
-
-@contextlib.contextmanager
-def connected(server):
-    with server, contextlib.closing(Plain(server, now=T0)) as client:
-        yield client
-
-
-def keys_of(client, details):
-    return [client.ask("GET", f"/messages/{client.kill('mail', 'x', detail=detail)}")["death"]["group"] for detail in details]
 
 
 def test_standard_traces_get_the_same_keys_on_a_new_server(release, tmp_path):
