@@ -31,6 +31,8 @@ bool trace_parse_cached(struct span text, const struct json *rules, struct frame
         trace_shorten_plain(buf_span(&unwrapped), kept.max, &kept);
         (void)trace_read_chain((struct trace_scanner){.rest = buf_span(&kept)}, rules, ret);
     }
+    if (ret->count == 0)
+        ret->text = text; /* and not the unwrapped copy, which is released */
     buf_release(&unwrapped);
     return ret->count > 0;
 }
