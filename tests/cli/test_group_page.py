@@ -44,6 +44,23 @@ def test_the_size_of_a_sample_is_stated(cli: Cli, live_client: Client) -> None:
     assert "The letters failed at 2 lines (examined the newest and oldest, 200 of 250):" in cli.table("group", queue.groups()[0]["key"])
 
 
+def test_the_error_of_a_later_outage_is_shown_instead_of_an_old_letter(cli: Cli, live_client: Client) -> None:
+    queue = live_client.queue(cli.queue)
+
+    def fail_at(host: str, max_retries: int) -> None:
+        queue.enqueue("x", max_retries=max_retries)
+        queue.fail(queue.claim(), error=f"503 for url: https://{host}/x")
+
+    queue.put(backoff={"kind": "fixed", "base_seconds": 600})
+    fail_at("pay.example", 1)
+    [group] = queue.groups()
+    wait_until(lambda: datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S") > group["last_seen"])
+    fail_at("ship.example", 3)
+    page = "\n".join(cli.table("group", group["key"]))
+    assert "ship.example" in page and "pay.example" not in page and "nixie redrive" in page
+    assert "pay.example" in cli.ok("group", group["key"])[0]["newest_letter"]["last_error"]
+
+
 def test_library_frames_are_folded(cli: Cli) -> None:
     heading, rest = page_of(cli, trace()).split("worker w1 (1.4)\n")
     folded, command = rest.split("The whole trace: nixie ")

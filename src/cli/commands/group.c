@@ -110,6 +110,19 @@ static int take_optional(struct remote *r, const char *key, struct json **ret) {
     return code;
 }
 
+/* The page shows the latest failure, because an outage can be at another host than the letters were. JSON has only letters. */
+static int64_t sample_id(const struct cli *cli, const struct group_page *p) {
+    const struct json *letters = member_array(p->letters, "letters"),
+                      *retrying = json_get(p->group, "retrying");
+    const int64_t retrying_id = reply_number(retrying, "newest_id", 0);
+    const bool is_retry_later =
+        span_compare(reply_text(retrying, "last_failed_at"), reply_text(p->group, "last_seen")) > 0;
+    if (json_count(letters) == 0 ||
+        (cli->format == FORMAT_TABLE && retrying_id != 0 && is_retry_later))
+        return retrying_id;
+    return reply_number(json_at(letters, 0), "id", 0);
+}
+
 static int get_letters(struct remote *r, struct group_page *p) {
     char filter[KEY_BYTES_MAX + 16];
     (void)snprintf(filter, sizeof filter, "group:%s", p->key);
@@ -126,10 +139,7 @@ static int get_letters(struct remote *r, struct group_page *p) {
         return code;
     p->letters = r->reply;
     r->reply = NULL;
-    const struct json *letters = json_get(p->letters, "letters");
-    const int64_t id = json_is(letters, JSON_ARRAY) && json_count(letters) > 0
-                           ? reply_number(json_at(letters, 0), "id", 0)
-                           : reply_number(json_get(p->group, "retrying"), "newest_id", 0);
+    const int64_t id = sample_id(r->cli, p);
     if (id == 0)
         return -1;
     remote_begin(r);
