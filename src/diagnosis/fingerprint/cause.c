@@ -219,18 +219,6 @@ static void set_host(const struct failure_facts *f, const struct trace *t,
         c->host = keep_text(host, c->host_bytes, sizeof c->host_bytes);
 }
 
-/* The hash takes the form of a code, so that no variable is learned from it, but the limit on the groups of a site applies. */
-static uint64_t write_validation_pattern(const struct validation *v, struct buf *pattern) {
-    uint8_t bytes[PATTERN_BYTES_MAX];
-    struct buf words = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
-    const uint64_t codes = pattern_write(v->free_text, false, &words);
-    buf_add_byte(pattern, '=');
-    buf_add_u64(pattern, v->hash);
-    buf_add_str(pattern, words.n > 0 ? " " : "");
-    buf_add_span(pattern, span_cut_utf8(buf_span(&words), pattern->max - pattern->n));
-    return codes;
-}
-
 /* Keeps the message, writes its pattern, and returns its part of the site. */
 static uint64_t read_message(struct failure_cause *c, bool is_minified, bool is_legacy) {
     struct buf pattern = {
@@ -241,7 +229,7 @@ static uint64_t read_message(struct failure_cause *c, bool is_minified, bool is_
                            sizeof c->message_bytes);
     uint64_t hash;
     if (c->is_summary) {
-        hash = write_validation_pattern(&validation, &pattern);
+        hash = pattern_write(validation.free_text, false, &pattern) + validation.hash;
     } else {
         uint8_t stable[FINGERPRINT_MESSAGE_MAX];
         const struct span message =
@@ -351,7 +339,7 @@ static uint64_t hash_message(struct span message, bool quotes_are_names, uint64_
     struct buf pattern = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
     struct validation validation;
     if (validation_reduce(message, &validation))
-        seed += write_validation_pattern(&validation, &pattern);
+        seed += pattern_write(validation.free_text, false, &pattern) + validation.hash;
     else
         seed += pattern_write(message, quotes_are_names, &pattern) +
                 validation_hash_field(span_cut_utf8(message, FINGERPRINT_MESSAGE_MAX));

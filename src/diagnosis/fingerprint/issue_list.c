@@ -68,28 +68,32 @@ static bool is_named(struct span name, const char *zod, const char *pydantic) {
     return span_equal_str(name, zod) || span_equal_str(name, pydantic);
 }
 
-static void visit_object(struct reader *r, struct issue issue, struct span unknown_keys) {
+/* False if the object is no issue. */
+static bool visit_object(struct reader *r, struct issue issue, struct span unknown_keys) {
     if (issue.code.n == 0 || issue.path.text.p == NULL || issue.message.p == NULL)
-        return;
+        return false;
     struct issue_path keys = {PATH_ARRAY, unknown_keys};
     if (keys.text.n == 0)
         r->visit(r->ctx, &issue);
     while (issue_path_next(&keys, &issue.unknown_key))
         r->visit(r->ctx, &issue);
+    return true;
 }
 
-/* Continues after the opening brace. Nested objects count too, because Zod lists the issues of a union's members within its own. */
-static void read_object(struct reader *r, unsigned depth) {
-    struct issue issue = {.path.syntax = PATH_ARRAY};
+/* Continues after the opening brace, and returns true for an issue. The issue of a union contains those of each member: in an array
+ * with Zod 4, and in an object without a code with Zod 3. */
+static bool read_object(struct reader *r, unsigned depth, unsigned option) {
+    struct issue issue = {.path.syntax = PATH_ARRAY, .option = option};
     struct span unknown_keys = {0}, name = {0}, previous = {0};
+    unsigned inner_option = 1;
     for (struct span token; (token = take_token(&r->rest)).n > 0; previous = token) {
         const bool is_array = is_one_of(token.p[0], "[(");
-        if (token.p[0] == '}') {
-            visit_object(r, issue, unknown_keys);
-            return;
-        }
+        if (token.p[0] == '}')
+            return visit_object(r, issue, unknown_keys);
         if (token.p[0] == '{' && depth < DEPTH_MAX)
-            read_object(r, depth + 1);
+            inner_option += !read_object(r, depth + 1, issue.code.n > 0 ? inner_option : option);
+        else if (token.p[0] == ']')
+            inner_option++;
         else if (is_array && is_named(name, "path", "loc"))
             issue.path.text = take_items(&r->rest);
         else if (is_array && span_equal_str(name, "keys"))
@@ -101,12 +105,13 @@ static void read_object(struct reader *r, unsigned depth) {
             issue.code = unquote(token); /* Zod has both members */
         name = token.p[0] == ':' ? unquote(previous) : (struct span){0};
     }
+    return false;
 }
 
 static void read_objects(struct reader *r) {
     for (struct span token; (token = take_token(&r->rest)).n > 0 && token.p[0] != ']';)
         if (token.p[0] == '{')
-            read_object(r, 1);
+            (void)read_object(r, 1, 0);
 }
 
 /* -- pydantic's text --------------------------------------------------------------------------- */

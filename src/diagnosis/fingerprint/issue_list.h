@@ -22,6 +22,7 @@ struct issue {
     struct issue_path path;
     struct span unknown_key; /* Zod lists these beside the path; or empty */
     struct span code, message;
+    unsigned option; /* the member of a Zod union that has this issue, from 1; or 0 */
 };
 
 struct issue_list {

@@ -8,6 +8,8 @@
 #include "diagnosis/fingerprint/pattern.h"
 #include "model/dialect/text.h"
 
+#include <stdio.h>
+
 enum { ISSUES_MAX = 32 };
 
 /* -- paths ------------------------------------------------------------------------------------- */
@@ -55,7 +57,7 @@ static uint64_t hash_without_values(struct span text, uint64_t seed) {
 }
 
 static uint64_t hash_path_and_code(struct issue issue) {
-    uint64_t hash = hash64(issue.code, 0);
+    uint64_t hash = hash64(issue.code, issue.option);
     for (struct span segment; next_segment(&issue, &segment);) {
         const enum segment_kind kind = segment_kind_of(segment);
         if (kind != SEGMENT_INDEX)
@@ -132,6 +134,11 @@ static void add_description(const struct issue *issue, struct buf *out) {
     add_path(*issue, out);
     add_word("(", out);
     add_fitting(issue->code, out);
+    if (issue->option > 0) {
+        char option[sizeof " in option 4294967295"];
+        (void)snprintf(option, sizeof option, " in option %u", issue->option);
+        add_word(option, out);
+    }
     if (has_own_message(issue)) {
         add_word(": ", out);
         add_public(issue->message, out);

@@ -165,10 +165,10 @@ def test_each_unknown_key_is_a_field(queue):
     assert title_of(queue, unknown("size")) == "lines.size (unrecognized_keys)"
 
 
-def test_the_causes_of_one_place_are_bounded(queue):
+def test_a_new_field_never_joins_the_many_causes_of_its_place(queue):
     for name in itertools.islice(itertools.permutations("abcde"), 40):
         die(queue, **only_python_trace(pydantic_2([(["".join(name)], MISSING, "Field required")])))
-    assert len(queue.groups(limit=100)) == 33
+    assert len(queue.groups(limit=100)) == 40
 
 
 def test_a_retrying_message_has_the_cause_of_its_own_fields(queue):
