@@ -85,7 +85,7 @@ static bool introduces_url(struct context c) {
 static bool introduces_name(struct context c, bool is_quoted, bool has_port) {
     static const char *const host[] = {"host", NULL}, *const links[] = {"to", NULL};
     if (is_word_of(c.last, host))
-        return !is_member_name(c.last) && (is_quoted || has_port);
+        return !is_member_name(c.last);
     if (is_word_of(c.last, links))
         return has_port && span_starts_with_nocase(c.before_last, "connect");
     return is_quoted && ((is_word_of(c.before_last, host) && span_equal_str(c.last, "name")) ||
@@ -96,22 +96,20 @@ struct span host_find(struct span message) {
     message = span_cut_utf8(message, FINGERPRINT_MESSAGE_MAX);
     struct context context = {0};
     for (size_t at = 0; at < message.n; at++) {
-        const struct span rest = text_skip(message, at), word = leading_word(rest);
-        if (word.n == 0)
+        if (!is_name_byte(message.p[at]))
             continue;
+        const struct span rest = text_skip(message, at), word = leading_word(rest);
         const struct span after = text_skip(rest, word.n);
-        struct span host = {0};
         if (span_starts_with(after, "://")) {
             if (introduces_url(context))
                 return host_of_url(text_skip(after, strlen("://")));
-        } else if (context.last.n > 0) {
-            const bool is_quoted = is_one_of(message.p[at - 1], "\"'") && after.n > 0 &&
-                                   after.p[0] == message.p[at - 1];
-            if (introduces_name(context, is_quoted, begins_with_port(after)))
-                host = leading_host(rest);
+        } else if (context.last.n > 0 && after.n > 0) {
+            const bool is_quoted = after.p[0] == message.p[at - 1] && is_one_of(after.p[0], "\"'");
+            const bool has_port = begins_with_port(after);
+            if ((is_quoted || has_port) && introduces_name(context, is_quoted, has_port) &&
+                leading_host(rest).n > 0)
+                return leading_host(rest);
         }
-        if (host.n > 0)
-            return host;
         context = (struct context){word, context.last};
         at += word.n;
     }

@@ -170,8 +170,8 @@ static void read_text_issues(struct reader *r) {
 
 struct issue_list issue_list_read(struct span message,
                                   void (*visit)(void *ctx, const struct issue *issue), void *ctx) {
-    struct reader r = {text_after(message, " validation error"), visit, ctx};
     const struct span counted = text_before(message, " validation error");
+    struct reader r = {text_skip(message, counted.n), visit, ctx};
     struct issue_list list = {.prefix = without_trailing(counted, "0123456789")};
     if (r.rest.n > 0 && list.prefix.n < counted.n) {
         list.model = text_after(take_line(&r.rest), " for ");
