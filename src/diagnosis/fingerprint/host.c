@@ -35,7 +35,7 @@ static struct span leading_host(struct span text) {
             n++;
         host.n = n < text.n && text.p[n] == ']' ? n + 1 : 0;
     }
-    if (span_starts_with(text_skip(text, host.n), "[") || text_after(host, "..").p != NULL)
+    if (span_starts_with(text_skip(text, host.n), "[") || text_contains(host, ".."))
         return (struct span){0};
     host.n -= span_ends_with(host, ".");
     return host.n <= HOST_BYTES_MAX ? host : (struct span){0};
@@ -56,8 +56,7 @@ static struct span host_of_url(struct span url) {
     url = text_before(text_before(url, " "), "\n");
     const struct span authority = text_before(text_before(text_before(url, "/"), "?"), "#");
     const uint8_t *at = authority.n > 0 ? memrchr(authority.p, '@', authority.n) : NULL;
-    if (text_after(authority, ":").p != NULL &&
-        text_after(text_skip(url, authority.n), "@").p != NULL)
+    if (text_contains(authority, ":") && text_contains(text_skip(url, authority.n), "@"))
         return (struct span){0};
     return leading_host(text_skip(authority, at != NULL ? (size_t)(at + 1 - authority.p) : 0));
 }
@@ -69,7 +68,7 @@ struct context {
 
 /* In "url": "...", the error quotes some data. `word` is from a context, so more text follows it. */
 static bool is_member_name(struct span word) {
-    return is_one_of(word.p[word.n], "\"'\\");
+    return word.n > 0 && is_one_of(word.p[word.n], "\"'\\");
 }
 
 /* for url: URL, Get "URL", request to URL, [GET] to [URL]. */

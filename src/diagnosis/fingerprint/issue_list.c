@@ -161,7 +161,7 @@ static bool read_text_issue(struct reader *r, const struct text_format *format) 
 
 static void read_text_issues(struct reader *r) {
     r->rest = before_omission(r->rest);
-    const bool is_version_2 = text_after(r->rest, pydantic_2.before_code).p != NULL;
+    const bool is_version_2 = text_contains(r->rest, pydantic_2.before_code);
     while (read_text_issue(r, is_version_2 ? &pydantic_2 : &pydantic_1))
         continue;
 }

@@ -42,7 +42,7 @@ static void choose_letters(struct failure_lines *f, const struct engine_state *s
         place = letter_place_of(l);
         last_new = l;
     }
-    uint64_t oldest[HALF];
+    uint64_t oldest[HALF] = {0};
     size_t count = 0;
     place = PLACE_FIRST;
     while (count < HALF && (l = cause_letter_after(st, f->cause, permitted, place)) != NULL &&
