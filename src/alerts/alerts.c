@@ -511,6 +511,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
         redelivery_step(&a->redelivery, a->service->engine, a->post, now);
     }
     alerts_post_turn(a->post);
+    server_alerts_save_failing_receivers(a->server);
     heartbeat_turn(a->heartbeat, now);
 }
 

@@ -1,5 +1,7 @@
 #include "alerts/reachability.h"
 
+#include "alerts/state.h"
+#include "base/json_member.h"
 #include "outbound/url.h"
 
 #include <stdio.h>
@@ -29,6 +31,11 @@ static size_t find(const struct reachability *r, uint64_t receiver) {
     return i;
 }
 
+static void forget(struct reachability *r, size_t i) {
+    r->items[i] = r->items[--r->count];
+    r->is_changed = true;
+}
+
 void reachability_note_failure(struct reachability *r, const struct failing_receiver *receiver,
                                const char *error_class, bool is_final, int64_t now) {
     const size_t i = find(r, receiver->id);
@@ -41,13 +48,18 @@ void reachability_note_failure(struct reachability *r, const struct failing_rece
         is_final || now - next.since >= CONFIRM_MS || (i < r->count && r->items[i].is_confirmed);
     snprintf(next.error_class, sizeof next.error_class, "%s", error_class);
     r->items[i] = next;
+    r->is_changed |= i == r->count;
     r->count = MAX(r->count, i + 1);
 }
 
 void reachability_note_success(struct reachability *r, uint64_t receiver) {
     const size_t i = find(r, receiver);
     if (i < r->count)
-        r->items[i] = r->items[--r->count];
+        forget(r, i);
+}
+
+bool reachability_is_failing(const struct reachability *r, uint64_t receiver) {
+    return find(r, receiver) < r->count;
 }
 
 void reachability_restore(struct reachability *r, uint64_t receiver, int64_t since) {
@@ -55,8 +67,22 @@ void reachability_restore(struct reachability *r, uint64_t receiver, int64_t sin
         r->items[r->count++] = (struct failing_receiver){.id = receiver, .since = since};
 }
 
-bool reachability_is_failing(const struct reachability *r, uint64_t receiver) {
-    return find(r, receiver) < r->count;
+void reachability_write(const struct reachability *r, struct json_writer *w) {
+    json_begin(w, '[');
+    for (size_t i = 0; i < r->count; i++) {
+        json_begin(w, '{');
+        alert_id_put(w, "receiver", r->items[i].id);
+        member_put_number(w, "since", (uint64_t)r->items[i].since);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+}
+
+void reachability_read(struct reachability *r, const struct json *stored) {
+    for (size_t i = 0; i < json_count(stored); i++) {
+        const struct json *item = json_at(stored, i);
+        reachability_restore(r, alert_id_get(item, "receiver"), member_integer(item, "since", 0));
+    }
 }
 
 void reachability_prune(struct reachability *r,
@@ -69,6 +95,6 @@ void reachability_prune(struct reachability *r,
             x->failed_at = now;
         if (now - x->failed_at >= FORGET_MS ||
             (!is_restored && !exists(ctx, span_str(x->queue), x->id)))
-            *x = r->items[--r->count];
+            forget(r, i);
     }
 }

@@ -1,9 +1,12 @@
-/* Remembers the receivers whose deliveries are failing, for the doctor and the server's other receivers. Not durable. Internal to
- * src/alerts/. Loop thread. */
+/* Remembers the receivers whose deliveries are failing, for the doctor and the server's other receivers. server.c stores which
+ * ones fail, and since when. Internal to src/alerts/. Loop thread. */
 #pragma once
 
 #include "doctor/doctor.h"
 #include "model/policy/alert.h"
+
+struct json;
+struct json_writer;
 
 #define FAILING_RECEIVERS_MAX 64 /* further ones are ignored */
 
@@ -11,6 +14,7 @@
 struct reachability {
     struct failing_receiver items[FAILING_RECEIVERS_MAX];
     size_t count;
+    bool is_changed; /* a receiver was added or removed since the list was stored */
 };
 
 /* The receiver of an alert of `queue`, which is empty for the server's own. It contains no secret. */
@@ -20,9 +24,13 @@ struct failing_receiver failing_receiver_of(const struct alert *alert, struct sp
 void reachability_note_failure(struct reachability *r, const struct failing_receiver *receiver,
                                const char *error_class, bool is_final, int64_t now);
 void reachability_note_success(struct reachability *r, uint64_t receiver);
-/* For a receiver that had been reported before the server started. It stays listed until a delivery shows its state. */
-void reachability_restore(struct reachability *r, uint64_t receiver, int64_t since);
 bool reachability_is_failing(const struct reachability *r, uint64_t receiver);
+
+/* For a receiver that was failing before the server started. It stays listed until a delivery shows its state. */
+void reachability_restore(struct reachability *r, uint64_t receiver, int64_t since);
+/* The stored form is a JSON array. */
+void reachability_write(const struct reachability *r, struct json_writer *w);
+void reachability_read(struct reachability *r, const struct json *stored);
 
 /* Forgets the receivers that were removed, and those with nothing left to deliver. */
 void reachability_prune(struct reachability *r,

@@ -26,8 +26,9 @@
 #define TEXT_SIZE 640
 #define SOURCES_NAMED_MAX 5
 #define REFUSALS_RECOUNT_MS (15 * MINUTE_MS)
-#define EXPECTED_SINCE_MEMBER                                                                      \
-    "backup_expected_since" /* of an element beside the stored incidents */
+/* Each is the member of an element beside the stored incidents. */
+#define EXPECTED_SINCE_MEMBER "backup_expected_since"
+#define FAILING_RECEIVERS_MEMBER "failing_receivers"
 
 /* The names are stored, and scripts/reference derives them from those of the constants. */
 static const struct {
@@ -222,9 +223,19 @@ static void restore_incident(struct server_alerts *s, const struct json *v) {
         incident->kind = ALERT_UNHEALTHY;
         incident->cause = p->key;
         incident->has_shared_page = member_is_true(v, "shared");
-        if (kind == PROBLEM_RECEIVER)
-            reachability_restore(alerts_post_reachability(s->post), failing_receiver_id(p),
-                                 p->since);
+    }
+}
+
+/* Release 0.10 stored no list, so its open incidents take the place of one. */
+static void restore_failing_receivers(struct server_alerts *s, const struct json *stored) {
+    struct reachability *reachability = alerts_post_reachability(s->post);
+    if (stored != NULL) {
+        reachability_read(reachability, stored);
+        return;
+    }
+    for (const struct problem *p = s->problems; p < s->problems + s->count; p++) {
+        if (p->kind == PROBLEM_RECEIVER)
+            reachability_restore(reachability, failing_receiver_id(p), p->since);
     }
 }
 
@@ -234,11 +245,15 @@ static void restore(struct server_alerts *s) {
         return;
     struct json *state = json_parse_stored(q.alert_state);
     const struct json *incidents = member_array(state, SERVER_INCIDENTS_MEMBER);
+    const struct json *failing_receivers = NULL;
     for (size_t i = 0; i < json_count(incidents); i++) {
-        restore_incident(s, json_at(incidents, i));
-        s->backups.since =
-            member_integer(json_at(incidents, i), EXPECTED_SINCE_MEMBER, s->backups.since);
+        const struct json *element = json_at(incidents, i);
+        restore_incident(s, element);
+        s->backups.since = member_integer(element, EXPECTED_SINCE_MEMBER, s->backups.since);
+        if (failing_receivers == NULL)
+            failing_receivers = member_array(element, FAILING_RECEIVERS_MEMBER);
     }
+    restore_failing_receivers(s, failing_receivers);
     json_free(state);
 }
 
@@ -250,6 +265,7 @@ static void put_problem(struct json_writer *w, const struct problem *p) {
 
 static void save(struct server_alerts *s) {
     struct alert_state *state = &s->watch->state;
+    struct reachability *reachability = alerts_post_reachability(s->post);
     struct buf text = {.max = SIZE_MAX};
     struct json_writer w;
     json_writer_init(&w, &text);
@@ -273,9 +289,17 @@ static void save(struct server_alerts *s) {
         member_put_number(&w, EXPECTED_SINCE_MEMBER, (uint64_t)s->backups.since);
         json_end(&w, '}');
     }
+    /* An incident stays open for a while after its receiver has recovered, and an empty list says so. */
+    if (reachability->count > 0 || count_problems(s, PROBLEM_RECEIVER) > 0) {
+        json_begin(&w, '{');
+        json_name(&w, FAILING_RECEIVERS_MEMBER);
+        reachability_write(reachability, &w);
+        json_end(&w, '}');
+    }
     json_end(&w, ']');
-    if (state->count == 0 && s->backups.since == 0)
+    if (state->count == 0 && s->backups.since == 0 && reachability->count == 0)
         buf_clear(&text);
+    reachability->is_changed = false;
     state->is_changed = (text.n > 0 && alerts_queue_create(s->service->engine, s->now) != OK) ||
                         engine_set_alert_member(s->service->engine, span_str(ALERTS_QUEUE),
                                                 SERVER_INCIDENTS_MEMBER, buf_span(&text)) != OK;
@@ -502,6 +526,11 @@ void server_alerts_check(struct server_alerts *s, struct server_checks checks, i
             s->problems[i] = s->problems[--s->count];
     }
     if (s->watch->state.is_changed)
+        save(s);
+}
+
+void server_alerts_save_failing_receivers(struct server_alerts *s) {
+    if (alerts_post_reachability(s->post)->is_changed)
         save(s);
 }
 

@@ -23,3 +23,5 @@ struct backup_expectation server_alerts_backup_expectation(const struct server_a
 int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind);
 /* Runs the checks, and raises the alerts and recoveries that are due. */
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now);
+/* Stores a change of the receivers that fail. Call it in the turn of each delivery, because a stop may precede the next check. */
+void server_alerts_save_failing_receivers(struct server_alerts *s);

@@ -1,8 +1,9 @@
-"""Release 0.10 opens the data of an external endpoint, and refuses an alert that it cannot read."""
+"""Release 0.10 shares the data of external endpoints and failing receivers, and refuses an alert that it cannot read."""
 import pytest
 
 from lib.client import Client, at
 from lib.observe import eventually
+from lib.receivers import MINUTE, Site, receiver_lines
 from lib.server import Server, StartFailed
 from lib.webhooks import Endpoint
 
@@ -33,3 +34,28 @@ def test_the_release_refuses_a_json_alert_that_shares_incidents(release, tmp_pat
     with pytest.raises(StartFailed) as refusal:
         Released(release / "build/nixie", server.data).start()
     assert refusal.value.code > 0 and "Assertion" not in refusal.value.stderr
+
+
+@pytest.mark.parametrize("is_upgrade", [True, False])
+def test_a_reported_pager_stays_failing_in_the_other_release(release, tmp_path, is_upgrade):
+    config, data = tmp_path / "nixie.conf", tmp_path / "data"
+    servers = [Released(release / "build/nixie", data, "--config", config), Server(data, "--config", config)]
+    first, second = servers if is_upgrade else reversed(servers)
+    with Endpoint(503) as pager, Endpoint(200) as chat:
+        config.write_text(receiver_lines(pager, chat))
+        with first:
+            site = Site(first, config, pager, chat)
+            site.client.queue("orders").put(objectives={"finish_seconds": 10})
+            site.client.queue("orders").enqueue("x")
+            site.run(20, *[MINUTE] * 26)
+            assert site.receiver_reports() == ["failing"]
+            assert site.client.post("/queues/nixie.alerts/pause", {}).status == 200  # no retry reminds the server of the failure
+        with second:
+            site.client = Client(second)
+            site.run(1, MINUTE, MINUTE)
+            assert site.client.post("/queues/nixie.alerts/resume", {}).status == 200
+            site.run(1)
+            assert site.receiver_reports() == ["failing"]
+            pager.status = 200
+            site.run(15 * MINUTE, 1, MINUTE)
+            assert site.receiver_reports() == ["failing", "healthy"]

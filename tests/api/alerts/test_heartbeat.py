@@ -75,7 +75,7 @@ def test_it_stops_while_the_disk_hangs(serve, monitor, tmp_path):
     monitor.take()
 
 
-def test_it_stops_while_the_pager_is_unreachable(serve, monitor):
+def site_with_failing_pager(serve, monitor, minutes):
     site = serve()
     site.run(MINUTE)
     monitor.take()
@@ -83,12 +83,42 @@ def test_it_stops_while_the_pager_is_unreachable(serve, monitor):
     site.client.queue("orders").put(objectives={"finish_seconds": 10})
     site.client.queue("orders").enqueue("x")
     site.run(20)
-    assert site.pager.received and calls_in(site, monitor, *[MINUTE] * 12) == 0 and "the heartbeat stops" in site.server.stderr()
+    assert site.pager.received and calls_in(site, monitor, *[MINUTE] * minutes) == 0 and "the heartbeat stops" in site.server.stderr()
+    return site
+
+
+# The backoff is at most 15 minutes, so a retry has failed late enough for a report within 26, whatever the jitter.
+@pytest.mark.parametrize("minutes, reports", [(2, []), (26, ["failing"])])
+def test_it_stops_while_the_pager_is_unreachable(serve, monitor, minutes, reports):
+    site = site_with_failing_pager(serve, monitor, minutes)
+    assert site.receiver_reports() == reports
+    assert site.client.post("/queues/nixie.alerts/pause", {}).status == 200  # no retry reminds the server of the failure
     site.restart()
     assert calls_in(site, monitor, MINUTE, MINUTE) == 0
     site.pager.status = 200
+    assert site.client.post("/queues/nixie.alerts/resume", {}).status == 200
     site.run(15 * MINUTE, MINUTE)
     monitor.take()
+
+
+@pytest.mark.parametrize("minutes", [2, 26])
+def test_it_resumes_if_a_restart_follows_the_test_of_a_repaired_pager(serve, monitor, minutes):
+    site = site_with_failing_pager(serve, monitor, minutes)
+    site.pager.status = 200
+    assert run("alerts", "test", env=server_env(site.server)).returncode == 0
+    monitor.take()
+    assert site.client.post("/queues/nixie.alerts/pause", {}).status == 200  # no retry reminds the server of the repair
+    site.restart()
+    site.run(MINUTE)
+    monitor.take()
+
+
+def test_restarts_do_not_postpone_the_report_of_an_unreachable_pager(serve, monitor):
+    site = site_with_failing_pager(serve, monitor, 2)
+    for _ in range(5):
+        site.restart()
+        site.run(5 * MINUTE)
+    eventually(lambda: site.receiver_reports() == ["failing"])
 
 
 def test_it_continues_while_only_the_chat_is_unreachable(serve, monitor):
