@@ -20,6 +20,11 @@ def bodies(endpoint: Endpoint) -> list[Any]:
     return [json.loads(request.body) for request in endpoint.received]
 
 
+def receiver_reports(endpoint: Endpoint) -> list[str]:
+    """The states that this receiver was told about other receivers."""
+    return [body["state"] for body in bodies(endpoint) if body.get("problem") == "receiver"]
+
+
 class Timeline:
     def __init__(self, server: Server, **client_options: Any) -> None:
         self.server, self.seconds, self.client_options = server, 0, client_options

@@ -41,10 +41,6 @@ class Site(Timeline):
     def pages(self) -> list[Any]:
         return [document for document in bodies(self.pager) if document["state"] != "healthy"]
 
-    def receiver_reports(self) -> list[str]:
-        """The states that the chat was told about the pager."""
-        return [document["state"] for document in bodies(self.chat) if document.get("problem") == "receiver"]
-
     def open_keys(self) -> set[str]:
         """Of a pager that follows the reference, in the order in which the documents have arrived."""
         keys = set()

@@ -1,6 +1,7 @@
 """Release 0.10 shares the data of external endpoints and failing receivers, and refuses an alert that it cannot read."""
 import pytest
 
+from lib.alerting import receiver_reports
 from lib.client import Client, at
 from lib.observe import eventually
 from lib.receivers import MINUTE, Site, receiver_lines
@@ -48,14 +49,14 @@ def test_a_reported_pager_stays_failing_in_the_other_release(release, tmp_path, 
             site.client.queue("orders").put(objectives={"finish_seconds": 10})
             site.client.queue("orders").enqueue("x")
             site.run(20, *[MINUTE] * 26)
-            assert site.receiver_reports() == ["failing"]
+            assert receiver_reports(chat) == ["failing"]
             assert site.client.post("/queues/nixie.alerts/pause", {}).status == 200  # no retry reminds the server of the failure
         with second:
             site.client = Client(second)
             site.run(1, MINUTE, MINUTE)
             assert site.client.post("/queues/nixie.alerts/resume", {}).status == 200
             site.run(1)
-            assert site.receiver_reports() == ["failing"]
+            assert receiver_reports(chat) == ["failing"]
             pager.status = 200
             site.run(15 * MINUTE, 1, MINUTE)
-            assert site.receiver_reports() == ["failing", "healthy"]
+            assert receiver_reports(chat) == ["failing", "healthy"]

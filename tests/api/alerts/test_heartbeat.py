@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from lib.alerting import SMALL_DISK, bodies
+from lib.alerting import SMALL_DISK, bodies, receiver_reports
 from lib.client import Client, at
 from lib.hung_disk import HungDisk
 from lib.observe import eventually
@@ -91,7 +91,7 @@ def site_with_failing_pager(serve, monitor, minutes):
 @pytest.mark.parametrize("minutes, reports", [(2, []), (26, ["failing"])])
 def test_it_stops_while_the_pager_is_unreachable(serve, monitor, minutes, reports):
     site = site_with_failing_pager(serve, monitor, minutes)
-    assert site.receiver_reports() == reports
+    assert receiver_reports(site.chat) == reports
     assert site.client.post("/queues/nixie.alerts/pause", {}).status == 200  # no retry reminds the server of the failure
     site.restart()
     assert calls_in(site, monitor, MINUTE, MINUTE) == 0
@@ -118,7 +118,7 @@ def test_restarts_do_not_postpone_the_report_of_an_unreachable_pager(serve, moni
     for _ in range(5):
         site.restart()
         site.run(5 * MINUTE)
-    eventually(lambda: site.receiver_reports() == ["failing"])
+    eventually(lambda: receiver_reports(site.chat) == ["failing"])
 
 
 def test_it_continues_while_only_the_chat_is_unreachable(serve, monitor):

@@ -2,11 +2,10 @@
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from lib.alerting import SMALL_DISK, Timeline, bodies, receiver
+from lib.alerting import SMALL_DISK, Timeline, bodies, receiver, receiver_reports
 from lib.observe import eventually, findings
 from lib.server import Server
 from lib.webhooks import Endpoint, reload
@@ -95,10 +94,6 @@ def test_a_dead_recovery_is_sent_again_after_a_restart(start: Start, pager: Endp
     assert bodies(pager)[1:] == [bodies(pager)[1]] * 2
 
 
-def reports(endpoint: Endpoint) -> list[Any]:
-    return [body["state"] for body in bodies(endpoint) if body.get("problem") == "receiver"]
-
-
 def older_settings(pager: Endpoint, chat: Endpoint) -> tuple[str, ...]:
     return "--alerts-server", json.dumps([receiver(pager)]), "--alerts-default", json.dumps([receiver(chat, kind="unhealthy")])
 
@@ -113,19 +108,19 @@ def test_a_failing_receiver_is_reported_to_the_others(start: Start, pager: Endpo
     eventually(lambda: len(pager.received) == 2)
     assert "D182" not in findings(line.client)
     wait(line, 300)
-    eventually(lambda: reports(chat) == ["failing"])
+    eventually(lambda: receiver_reports(chat) == ["failing"])
     assert findings(line.client)["D182"] == "warn"
     assert "the json receiver at 127.0.0.1: Http404 for 10 min" in bodies(chat)[-1]["summary"] and "/hook" not in json.dumps(bodies(chat))
     assert len(chat.received) == (1 if has_older_settings else 2)
     line.restart()
     wait(line, 1, 60, 60)
     pager.status = 200
-    assert reports(chat) == ["failing"]
+    assert receiver_reports(chat) == ["failing"]
     wait(line, 900)
     line.await_delivery()
     wait(line, 1, 60)
-    eventually(lambda: reports(chat) == ["failing", "healthy"])
-    assert reports(pager) == [] and "D182" not in findings(line.client)
+    eventually(lambda: receiver_reports(chat) == ["failing", "healthy"])
+    assert receiver_reports(pager) == [] and "D182" not in findings(line.client)
 
 
 def test_the_report_about_a_receiver_of_a_queue_ends_with_its_alert(start: Start, pager: Endpoint, chat: Endpoint) -> None:
@@ -135,11 +130,11 @@ def test_the_report_about_a_receiver_of_a_queue_ends_with_its_alert(start: Start
     queue.put(alerts=[receiver(chat, kind="dead_letter", after_seconds=0)])
     queue.dead()
     wait(line, 1, 600)
-    eventually(lambda: reports(pager) == ["failing"])
+    eventually(lambda: receiver_reports(pager) == ["failing"])
     assert "the latest is about the queue orders" in bodies(pager)[0]["summary"]
     queue.put(alerts=[])
     wait(line, 1, 60)
-    eventually(lambda: reports(pager) == ["failing", "healthy"])
+    eventually(lambda: receiver_reports(pager) == ["failing", "healthy"])
 
 
 def test_a_removed_receiver_is_resolved_once_the_disk_has_room(start: Start, pager: Endpoint, tmp_path: Path) -> None:
