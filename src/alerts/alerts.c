@@ -499,6 +499,7 @@ void alerts_turn(struct alerts *a, int64_t now) {
     if (looks) {
         a->look_at = now + LOOK_MS;
         refusals_advance(a->service->loop, now);
+        reachability_advance(alerts_post_reachability(a->post), now);
         reachability_prune(alerts_post_reachability(a->post), has_receiver, a, now);
         if (a->server_checks.run != NULL)
             server_alerts_check(a->server, a->server_checks, now);

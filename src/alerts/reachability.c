@@ -9,6 +9,8 @@
 
 /* Longer than a restart of the receiver, and much shorter than the retries of an alert. */
 #define CONFIRM_MS (10 * 60 * 1000)
+/* Until a failure is that old, a restart loses at most this much of its duration. */
+#define STORE_INTERVAL_MS (60 * 1000)
 /* A dead alert that still matters is raised again within this time. */
 #define FORGET_MS (3 * 3600 * 1000)
 
@@ -67,7 +69,11 @@ void reachability_restore(struct reachability *r, uint64_t receiver, int64_t sin
         r->items[r->count++] = (struct failing_receiver){.id = receiver, .since = since};
 }
 
-void reachability_write(const struct reachability *r, struct json_writer *w) {
+void reachability_write(struct reachability *r, int64_t now, struct json_writer *w) {
+    r->stored_at = now;
+    json_begin(w, '{');
+    member_put_number(w, "at", (uint64_t)now);
+    json_name(w, "items");
     json_begin(w, '[');
     for (size_t i = 0; i < r->count; i++) {
         json_begin(w, '{');
@@ -76,12 +82,28 @@ void reachability_write(const struct reachability *r, struct json_writer *w) {
         json_end(w, '}');
     }
     json_end(w, ']');
+    json_end(w, '}');
 }
 
 void reachability_read(struct reachability *r, const struct json *stored) {
-    for (size_t i = 0; i < json_count(stored); i++) {
-        const struct json *item = json_at(stored, i);
+    const struct json *items = member_array(stored, "items");
+    r->stored_at = member_integer(stored, "at", 0);
+    for (size_t i = 0; i < json_count(items); i++) {
+        const struct json *item = json_at(items, i);
         reachability_restore(r, alert_id_get(item, "receiver"), member_integer(item, "since", 0));
+    }
+}
+
+void reachability_advance(struct reachability *r, int64_t now) {
+    for (struct failing_receiver *x = r->items; x < r->items + r->count; x++) {
+        const bool is_first_check = x->failed_at == 0; /* of a restored receiver */
+        if (is_first_check || x->failed_at > now)
+            x->failed_at = now;
+        if (r->stored_at == 0 || r->stored_at - x->since >= CONFIRM_MS)
+            continue;
+        if (is_first_check)
+            x->since += now - r->stored_at; /* the downtime */
+        r->is_changed |= now - r->stored_at >= STORE_INTERVAL_MS;
     }
 }
 
@@ -89,12 +111,11 @@ void reachability_prune(struct reachability *r,
                         bool (*exists)(void *ctx, struct span queue, uint64_t receiver), void *ctx,
                         int64_t now) {
     for (size_t i = r->count; i-- > 0;) {
-        struct failing_receiver *x = &r->items[i];
+        const struct failing_receiver *x = &r->items[i];
         const bool is_restored = x->format == NULL;
-        if (x->failed_at == 0 || x->failed_at > now)
-            x->failed_at = now;
-        if (now - x->failed_at >= FORGET_MS ||
-            (!is_restored && !exists(ctx, span_str(x->queue), x->id)))
+        const bool is_expired =
+            now - x->failed_at >= FORGET_MS && !exists(ctx, span_str(""), x->id);
+        if (is_expired || (!is_restored && !exists(ctx, span_str(x->queue), x->id)))
             forget(r, i);
     }
 }

@@ -14,7 +14,8 @@ struct json_writer;
 struct reachability {
     struct failing_receiver items[FAILING_RECEIVERS_MAX];
     size_t count;
-    bool is_changed; /* a receiver was added or removed since the list was stored */
+    int64_t stored_at; /* 0 if the list has not been stored */
+    bool is_changed;   /* the list must be stored again */
 };
 
 /* The receiver of an alert of `queue`, which is empty for the server's own. It contains no secret. */
@@ -28,11 +29,14 @@ bool reachability_is_failing(const struct reachability *r, uint64_t receiver);
 
 /* For a receiver that was failing before the server started. It stays listed until a delivery shows its state. */
 void reachability_restore(struct reachability *r, uint64_t receiver, int64_t since);
-/* The stored form is a JSON array. */
-void reachability_write(const struct reachability *r, struct json_writer *w);
+/* The stored form is a JSON object. */
+void reachability_write(struct reachability *r, int64_t now, struct json_writer *w);
 void reachability_read(struct reachability *r, const struct json *stored);
 
-/* Forgets the receivers that were removed, and those with nothing left to deliver. */
+/* Call it at each check. Only the time in which the server runs counts towards the confirmation of a failure. */
+void reachability_advance(struct reachability *r, int64_t now);
+/* Forgets the receivers that were removed, and those of queues with nothing left to deliver. A receiver of the server, which exists
+ * for an empty `queue`, stays listed until it accepts a call. */
 void reachability_prune(struct reachability *r,
                         bool (*exists)(void *ctx, struct span queue, uint64_t receiver), void *ctx,
                         int64_t now);

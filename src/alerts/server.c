@@ -251,7 +251,7 @@ static void restore(struct server_alerts *s) {
         restore_incident(s, element);
         s->backups.since = member_integer(element, EXPECTED_SINCE_MEMBER, s->backups.since);
         if (failing_receivers == NULL)
-            failing_receivers = member_array(element, FAILING_RECEIVERS_MEMBER);
+            failing_receivers = json_get(element, FAILING_RECEIVERS_MEMBER);
     }
     restore_failing_receivers(s, failing_receivers);
     json_free(state);
@@ -293,7 +293,7 @@ static void save(struct server_alerts *s) {
     if (reachability->count > 0 || count_problems(s, PROBLEM_RECEIVER) > 0) {
         json_begin(&w, '{');
         json_name(&w, FAILING_RECEIVERS_MEMBER);
-        reachability_write(reachability, &w);
+        reachability_write(reachability, service_now(s->service), &w);
         json_end(&w, '}');
     }
     json_end(&w, ']');

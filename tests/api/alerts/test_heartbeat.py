@@ -121,6 +121,26 @@ def test_restarts_do_not_postpone_the_report_of_an_unreachable_pager(serve, moni
     eventually(lambda: receiver_reports(site.chat) == ["failing"])
 
 
+def test_downtime_does_not_count_towards_the_report_of_an_unreachable_pager(serve, monitor):
+    site = site_with_failing_pager(serve, monitor, 2)
+    calls = len(site.pager.received)
+    site.seconds += 2 * HOUR
+    site.restart()
+    site.run(1, MINUTE)
+    assert len(site.pager.received) > calls and receiver_reports(site.chat) == []
+    site.run(*[MINUTE] * 23)
+    assert receiver_reports(site.chat) == ["failing"]
+
+
+def test_a_pager_stays_unreachable_when_nothing_is_left_to_deliver(serve, monitor):
+    site = site_with_failing_pager(serve, monitor, 26)
+    assert site.client.post("/queues/nixie.alerts/pause", {}).status == 200
+    assert calls_in(site, monitor, *[HOUR] * 5) == 0
+    assert site.client.post("/queues/nixie.alerts/resume", {}).status == 200
+    site.run(1)
+    assert receiver_reports(site.chat) == ["failing"]
+
+
 def test_it_continues_while_only_the_chat_is_unreachable(serve, monitor):
     site = serve()
     site.chat.status = 503
