@@ -55,7 +55,7 @@ static const struct {
     {"D51", NO_PAGE}, /* the leader still serves, and D25 reports a missing node */
     {"D52", NO_PAGE}, /* the leader still serves, and D25 reports a missing node */
     {"D53", NO_PAGE},
-    {"D54", NO_PAGE},
+    {"D54", PROBLEM_SETTINGS},
     {"D55", NO_PAGE},
     {"D56", PROBLEM_ASIDE_LOG},
     {"D60", PROBLEM_SOURCE},

@@ -157,6 +157,8 @@ static void translate_receivers(struct alert_routing *r, const struct span *text
         previous_id = alert_receiver_id(&alert);
         if (role == RECEIVER_PAGER)
             r->pager = previous_id;
+        else
+            r->chat = previous_id;
     }
     json_end(&w, ']');
     add_queue_alerts(receivers, false, &r->queues);

@@ -42,7 +42,7 @@ struct alert_routing {
     bool
         is_replaceable; /* any alert of a queue replaces all of `queues`, and not only its own kind */
     bool allows_private;
-    uint64_t pager; /* its alert_receiver_id, or 0 */
+    uint64_t pager, chat; /* the alert_receiver_id of each, or 0 */
     struct trusted_origins trusted;
 };
 

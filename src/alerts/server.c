@@ -25,6 +25,8 @@
 #define SUBJECT_SIZE (LIMIT_QUEUE_NAME + 1)
 #define TEXT_SIZE 640
 #define SOURCES_NAMED_MAX 5
+/* A change of settings takes a while to reach all nodes. Until then, only the chat is told. */
+#define SETTINGS_PAGE_MS (10 * MINUTE_MS)
 #define REFUSALS_RECOUNT_MS (15 * MINUTE_MS)
 /* Each is the member of an element beside the stored incidents. */
 #define EXPECTED_SINCE_MEMBER "backup_expected_since"
@@ -49,7 +51,10 @@ static const struct {
         {"certificate_names", 0, NULL,
          "the TLS certificate was restored, or its new names were accepted"},
     [PROBLEM_TOKEN] = {"token", 0, "token", "was revoked or no longer expires soon"},
-    [PROBLEM_NODE] = {"node", MINUTE_MS / 2, "node", "is no longer missing"},
+    [PROBLEM_NODE] = {"node", MINUTE_MS / 2, "node",
+                      "is no longer missing, or was removed from the cluster"},
+    [PROBLEM_SETTINGS] = {"settings", MINUTE_MS, NULL,
+                          "the running nodes have the same settings again"},
     [PROBLEM_ASIDE_LOG] = {"aside_log", MINUTE_MS, NULL,
                            "no node reports a log that it moved aside"},
     [PROBLEM_CREDENTIALS] = {"credentials", 5 * MINUTE_MS, NULL,
@@ -86,6 +91,7 @@ struct server_alerts {
     struct alerts_post *post;
     struct watch *watch;
     size_t primary_count; /* of its alerts; the others get only PROBLEM_RECEIVER */
+    uint64_t chat;        /* its alert_receiver_id, or 0 */
     struct problem problems[PROBLEM_KINDS * SUBJECTS_MAX];
     size_t count;
     char host[256];
@@ -93,17 +99,9 @@ struct server_alerts {
     int64_t first_check_at;
     /* Of the current check: */
     int64_t now;
-    bool lacks_nodes;
 };
 
 /* -- problems -------------------------------------------------------------------------------- */
-
-static void copy_text(struct span text, size_t size, char *ret) {
-    const struct span kept = span_cut_utf8(text, size - 1);
-    if (kept.n > 0)
-        memcpy(ret, kept.p, kept.n);
-    ret[kept.n] = '\0';
-}
 
 static uint64_t key_of(enum problem_kind kind, struct span subject) {
     return hash64(span_cut_utf8(subject, SUBJECT_SIZE - 1), hash64(span_str(kinds[kind].name), 0)) |
@@ -133,7 +131,7 @@ static struct problem *need_problem(struct server_alerts *s, enum problem_kind k
         return p;
     p = &s->problems[s->count++];
     *p = (struct problem){.kind = kind, .key = key_of(kind, subject), .since = since};
-    copy_text(subject, sizeof p->subject, p->subject);
+    span_copy_utf8(subject, sizeof p->subject, p->subject);
     return p;
 }
 
@@ -142,11 +140,20 @@ static struct span subject_of(const struct finding *f) {
     return f->queue.n > 0 ? f->queue : f->subject;
 }
 
+static void append_fact(struct problem *p, struct span fact) {
+    struct buf text = {.max = SIZE_MAX};
+    buf_printf(&text, "%s; ", p->fact);
+    buf_add_span(&text, fact);
+    span_copy_utf8(buf_span(&text), sizeof p->fact, p->fact);
+    buf_release(&text);
+}
+
 static void note_finding(void *ctx, const struct finding *f) {
     struct server_alerts *s = ctx;
     const enum problem_kind kind = problem_kind_of(f->code);
-    s->lacks_nodes |= strcmp(f->code, "D28") == 0;
     struct problem *p = kind < PROBLEM_KINDS ? need_problem(s, kind, subject_of(f), s->now) : NULL;
+    if (p != NULL && p->is_found && kind == PROBLEM_SETTINGS)
+        append_fact(p, f->fact); /* one problem, because a failover changes which nodes differ */
     if (p == NULL || p->is_found)
         return;
     if (f->since != 0)
@@ -154,8 +161,8 @@ static void note_finding(void *ctx, const struct finding *f) {
     p->is_found = true;
     p->is_certain = f->is_certain;
     p->code = f->code;
-    copy_text(f->fact, sizeof p->fact, p->fact);
-    copy_text(f->fix, sizeof p->fix, p->fix);
+    span_copy_utf8(f->fact, sizeof p->fact, p->fact);
+    span_copy_utf8(f->fix, sizeof p->fix, p->fix);
 }
 
 static void note_within_margin(void *ctx, const struct finding *f) {
@@ -166,14 +173,11 @@ static void note_within_margin(void *ctx, const struct finding *f) {
         p->is_within_margin = true;
 }
 
-/* A restart forgets absent nodes, and a leader without Kafka hears of none. */
-static bool is_cluster_unexamined(const struct server_alerts *s, const struct problem *p) {
+/* A leader without Kafka hears of no other node. */
+static bool is_cluster_unexamined(const struct server_alerts *s) {
     struct cluster_view view;
     s->service->cluster->look(s->service, &view);
-    bool is_forgotten = p->kind == PROBLEM_NODE && s->lacks_nodes;
-    for (unsigned i = 0; i < view.count; i++)
-        is_forgotten &= strcmp(view.nodes[i].name, p->subject) != 0;
-    return is_forgotten || view.is_disconnected || view.is_hung;
+    return view.is_disconnected || view.is_hung;
 }
 
 static bool is_source_starting(const struct service *service, const char *name) {
@@ -195,7 +199,7 @@ static uint64_t failing_receiver_id(const struct problem *p) {
 /* True if the lack of a finding is no recovery. */
 static bool is_unexamined(const struct server_alerts *s, const struct problem *p) {
     struct service *service = s->service;
-    if (service->cluster != NULL && is_cluster_unexamined(s, p))
+    if (service->cluster != NULL && is_cluster_unexamined(s))
         return true;
     if (p->kind == PROBLEM_DAMAGE) /* a restart forgets it until the scrub finds it again */
         return p->code == NULL && service->scrub.is_on && service->scrub.passes == 0;
@@ -239,6 +243,14 @@ static void restore_failing_receivers(struct server_alerts *s, const struct json
     }
 }
 
+/* Releases up to 0.10 stored no members, so their open incidents are the only record of a missing node. */
+static void restore_missing_nodes(struct server_alerts *s) {
+    for (const struct problem *p = s->problems; p < s->problems + s->count; p++) {
+        if (p->kind == PROBLEM_NODE && s->service->cluster != NULL)
+            s->service->cluster->inherit_member(s->service, span_str(p->subject));
+    }
+}
+
 static void restore(struct server_alerts *s) {
     struct queue_view q;
     if (engine_queue_brief(s->service->engine, span_str(ALERTS_QUEUE), &q) != OK)
@@ -254,6 +266,7 @@ static void restore(struct server_alerts *s) {
             failing_receivers = json_get(element, FAILING_RECEIVERS_MEMBER);
     }
     restore_failing_receivers(s, failing_receivers);
+    restore_missing_nodes(s);
     json_free(state);
 }
 
@@ -475,8 +488,12 @@ static struct incident *open_incident(struct server_alerts *s, const struct prob
 }
 
 static bool is_for_receiver(const struct server_alerts *s, const struct problem *p, size_t i) {
-    return p->kind == PROBLEM_RECEIVER ? s->watch->alerts->receivers[i] != failing_receiver_id(p)
-                                       : i < s->primary_count;
+    const uint64_t receiver = s->watch->alerts->receivers[i];
+    if (p->kind == PROBLEM_RECEIVER)
+        return receiver != failing_receiver_id(p);
+    if (p->kind == PROBLEM_SETTINGS && receiver != s->chat && s->now - p->since < SETTINGS_PAGE_MS)
+        return false;
+    return i < s->primary_count;
 }
 
 /* Returns false if the problem has ended. */
@@ -513,7 +530,6 @@ static void update_backup_expectation(struct server_alerts *s) {
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now) {
     s->now = now;
     s->first_check_at = s->first_check_at == 0 ? now : MIN(s->first_check_at, now);
-    s->lacks_nodes = false;
     update_backup_expectation(s);
     for (struct problem *p = s->problems; p < s->problems + s->count; p++)
         p->is_found = p->is_within_margin = false;
@@ -552,6 +568,7 @@ static void add_fallback_receivers(struct alert_list *list, struct span defaults
 void server_alerts_configure(struct server_alerts *s, const struct alert_routing *routing) {
     struct alert_list *next = alert_list_new(buf_span(&routing->server));
     s->primary_count = next->count;
+    s->chat = routing->chat;
     add_fallback_receivers(next, buf_span(&routing->queues));
     for (size_t k = s->watch->state.count; k-- > 0;) {
         struct notifier n = notifier_of(s, service_now(s->service));

@@ -260,6 +260,7 @@ void handle_clock_reset(struct call *c);
 /* cluster.c */
 void handle_cluster(struct call *c);
 void handle_cluster_lead(struct call *c);
+void handle_cluster_remove(struct call *c);
 
 /* queues.c */
 void handle_queue_pause(struct call *c);

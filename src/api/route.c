@@ -157,6 +157,8 @@ static const struct route routes[] = {
     {METHOD_POST, "/clock/reset", handle_clock_reset, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/cluster", handle_cluster, ACCESS_TOKEN, ACTION_MONITOR, ON_SERVER},
     {METHOD_POST, "/cluster/lead", handle_cluster_lead, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
+    {METHOD_POST, "/cluster/remove", handle_cluster_remove, ACCESS_WORK, ACTION_ADMINISTER,
+     ON_SERVER},
     {METHOD_GET, "/config", handle_config, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/stats", handle_stats, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},
     {METHOD_GET, "/events", handle_events, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},

@@ -14,6 +14,7 @@
 #include "net/loop.h"
 #include "protocols/sqs/sqs.h"
 #include "replica/kafka.h"
+#include "replica/members.h"
 #include "replica/replica.h"
 #include "service/barrier.h"
 #include "service/cluster.h"
@@ -368,6 +369,9 @@ void cluster_housekeeping(struct cluster *c) {
 }
 
 static_assert(CLUSTER_NODES_MAX == NODES_MAX, "all nodes can be shown");
+static_assert(CLUSTER_NODE_NAME_BYTES > NODE_NAME_MAX &&
+                  CLUSTER_VERSION_BYTES >= REPORT_VERSION_BYTES,
+              "names and versions fit");
 static_assert(CLUSTER_ERROR_KINDS_MAX >= KAFKA_ERROR_KINDS, "all errors can be shown");
 
 static void add_errors(const struct node *n, struct cluster_view *view) {
@@ -382,6 +386,37 @@ static void add_errors(const struct node *n, struct cluster_view *view) {
                                      .count = e->count};
         copy_ascii(to->text, sizeof to->text, e->text);
     }
+}
+
+/* `end` is the end of the cluster's log. */
+static void describe_member(const struct cluster *c, const struct cluster_member *m, uint64_t end,
+                            struct cluster_node *ret) {
+    const struct node *n = &c->replica.node;
+    const struct node_peer *p = m->peer;
+    const bool leads = p != NULL && p->sender == n->judge.leader;
+    *ret = (struct cluster_node){
+        .leads = leads,
+        .is_away = m->is_away,
+        .behind_bytes = leads || m->position > end ? 0 : end - m->position,
+        .heard_ms_ago = m->heard_ms_ago,
+        .doors = "",
+        .error = "",
+        .different_settings = "",
+    };
+    snprintf(ret->name, sizeof ret->name, "%s", m->name);
+    snprintf(ret->version, sizeof ret->version, "%s", m->version);
+    if (p == NULL)
+        return;
+    ret->doors = p->report.doors;
+    ret->is_full = p->report.is_full;
+    ret->is_hung = p->report.is_hung;
+    ret->has_clock = p->sender != n->me && p->clock_base_ms != 0;
+    ret->clock_offset_ms = p->clock_base_ms + clock_awake_ms() - clock_now_ms();
+    ret->is_incomplete = p->report.is_incomplete;
+    ret->has_aside_log = p->report.has_aside_log;
+    ret->has_damage = p->report.has_damage;
+    ret->error = p->report.error;
+    ret->different_settings = c->different_settings[p - n->peers];
 }
 
 void cluster_look(const struct cluster *c, struct cluster_view *ret) {
@@ -406,27 +441,14 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
         .connections = fronts_connections(c->fronts),
     };
     add_errors(n, ret);
-    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        bool leads = p->sender == n->judge.leader;
-        ret->nodes[ret->count++] = (struct cluster_node){
-            .name = p->report.name,
-            .version = p->report.version,
-            .doors = p->report.doors,
-            .leads = leads,
-            .is_away = node_is_away(n, p),
-            .is_full = p->report.is_full,
-            .is_hung = p->report.is_hung,
-            .behind_bytes = leads || p->report.position > end ? 0 : end - p->report.position,
-            .heard_ms_ago = now - p->heard_ms,
-            .has_clock = p->sender != n->me && p->clock_base_ms != 0,
-            .clock_offset_ms = p->clock_base_ms + now - clock_now_ms(),
-            .is_incomplete = p->report.is_incomplete,
-            .has_aside_log = p->report.has_aside_log,
-            .has_damage = p->report.has_damage,
-            .error = p->report.error,
-            .different_settings = c->different_settings[p - n->peers],
-        };
-    }
+    struct members members;
+    members_get(&c->replica, &members);
+    for (size_t i = 0; i < members.count; i++)
+        describe_member(c, &members.items[i], end, &ret->nodes[ret->count++]);
+}
+
+struct replica *cluster_replica(struct cluster *c) {
+    return &c->replica;
 }
 
 /* -- handing over ---------------------------------------------------------------------------- */

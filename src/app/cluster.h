@@ -9,6 +9,7 @@ struct config;
 struct fronts;
 struct log;
 struct log_config;
+struct replica;
 struct service;
 struct tls_context;
 
@@ -40,6 +41,9 @@ void cluster_housekeeping(struct cluster *c);
 
 struct cluster_view; /* service/cluster.h */
 void cluster_look(const struct cluster *c, struct cluster_view *ret);
+
+/* For the functions of replica/members.h. */
+struct replica *cluster_replica(struct cluster *c);
 
 /* Whether another node could lead now: it is there, and has room. */
 bool cluster_has_successor(const struct cluster *c);

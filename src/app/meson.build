@@ -30,6 +30,7 @@ core_sources += files(
   'salvage.c',
   'salvage_report.c',
   'scrubber.c',
+  'serve_cluster.c',
   'serve_disk.c',
   'serve_settings.c',
   'shared_settings.c',

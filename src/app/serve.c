@@ -35,6 +35,7 @@
 #include "net/time_share.h"
 #include "net/tls.h"
 #include "replica/files.h"
+#include "replica/members.h"
 #include "service/consumers/consumer.h"
 #include "service/consumers/presence.h"
 #include "service/diagnosis.h"
@@ -117,6 +118,8 @@ static void on_serving_turn(struct serve *v) {
     }
     int64_t due = TIME_NEVER;
     begin_engine(v, now);
+    if (v->cluster != NULL && v->has_begun)
+        members_turn(cluster_replica(v->cluster));
     deployments_turn(&v->deployments, &v->service, now);
     if (!v->service.test_clock || now > 0) /* a test clock that was not set yet stands nowhere */
         due = engine_tick(v->service.engine, now);
@@ -488,32 +491,6 @@ static void lead(struct serve *v) {
     }
 }
 
-static void look_at_cluster(const struct service *s, struct cluster_view *ret) {
-    const struct serve *v = (const struct serve *)(const void *)s; /* its first member */
-    cluster_look(v->cluster, ret);
-}
-
-/* It begins when the request that wants it is out of hand: draining closes connections. */
-static enum hand_over hand_over(struct service *s, const char *name) {
-    struct serve *v = (struct serve *)(void *)s;
-    struct cluster_view view;
-    cluster_look(v->cluster, &view);
-    for (unsigned i = 0; i < view.count; i++) {
-        const struct cluster_node *n = &view.nodes[i];
-        if (strcmp(n->name, name) != 0)
-            continue;
-        if (n->leads || n->is_away || n->is_full || n->is_incomplete)
-            return n->leads ? HAND_OVER_LEADS : HAND_OVER_UNFIT;
-        snprintf(v->successor, sizeof v->successor, "%s", name);
-        v->is_handing_over = true;
-        leadership_lost(&v->leadership, loop_now(s->loop), true);
-        return HAND_OVER_BEGINS;
-    }
-    return HAND_OVER_UNKNOWN;
-}
-
-static const struct cluster_calls cluster_calls = {.look = look_at_cluster, .hand_over = hand_over};
-
 /* Listens, and reads what is there; the rest comes with the turns. */
 static bool stand_by(struct serve *v) {
     uint64_t seed;
@@ -521,7 +498,7 @@ static bool stand_by(struct serve *v) {
     if (!prepare(v, &seed, &config) || !fronts_stand_by(&v->fronts, &v->service))
         return false;
     v->cluster = cluster_new(v->config, v->tls, &v->service, &v->fronts, &config, seed);
-    v->service.cluster = &cluster_calls;
+    v->service.cluster = &serve_cluster_calls;
     return v->cluster != NULL;
 }
 

@@ -61,3 +61,6 @@ bool serve_watch_disk(struct serve *v);
 /* After the front ends have stopped: waits for the current batch while the status port keeps answering. A server that
  * is stopping for good exits if the disk is hung. */
 void serve_await_disk(struct serve *v);
+
+/* serve_cluster.c */
+extern const struct cluster_calls serve_cluster_calls;

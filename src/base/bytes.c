@@ -140,6 +140,13 @@ struct span span_cut_utf8(struct span s, size_t n) {
     return span_of(s.p, cut);
 }
 
+void span_copy_utf8(struct span s, size_t size, char *ret) {
+    const struct span kept = span_cut_utf8(s, size - 1);
+    if (kept.n > 0)
+        memcpy(ret, kept.p, kept.n);
+    ret[kept.n] = '\0';
+}
+
 /* -- buffers --------------------------------------------------------------------------------- */
 
 void buf_init(struct buf *b, size_t max) {

@@ -49,6 +49,8 @@ bool span_is_utf8(struct span s);
 
 /* The longest prefix of s of at most n bytes that does not cut a UTF-8 sequence in two. */
 struct span span_cut_utf8(struct span s, size_t n);
+/* Copies as many whole characters as fit into `size` bytes, with a terminating NUL. */
+void span_copy_utf8(struct span s, size_t size, char *ret);
 
 /* A growing buffer. `max` is a promise of the caller checked by assert: whoever appends untrusted
  * amounts checks first. */

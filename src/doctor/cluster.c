@@ -10,7 +10,10 @@ static void check_node(struct check *c, const struct doctor_node *n, const char 
     if (n->is_away) {
         buf_printf(&c->fact, "node %s is unreachable: not seen for ", n->name);
         doctor_put_span(&c->fact, n->heard_ms_ago);
-        buf_printf(&c->fix, "check the log of node %s and restart it", n->name);
+        buf_printf(
+            &c->fix,
+            "check the log of node %s and restart it; if it is gone for good, run nixie cluster remove %s",
+            n->name, n->name);
         c->subject = span_str(n->name);
         tell(c, "D25", SEVERITY_WARN);
         return;

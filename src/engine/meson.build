@@ -66,6 +66,7 @@ core_sources += files(
   'admin/checkpoint/message_row.c',
   'admin/checkpoint/pass.c',
   'admin/checkpoint/rows.c',
+  'admin/cluster_members.c',
   'admin/happened.c',
   'admin/health.c',
   'admin/health_review.c',

@@ -107,6 +107,7 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_CLOCK] = "clock",
     [AUDIT_REPAIR] = "repair",
     [AUDIT_SCHEDULE_RUN] = "schedule_run",
+    [AUDIT_NODE_REMOVED] = "node_removed",
 };
 
 const char *audit_action_name(enum audit_action a) {

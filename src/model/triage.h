@@ -141,8 +141,9 @@ enum audit_action {
     AUDIT_CLOCK = 34,        /* the result says what was done */
     AUDIT_REPAIR = 35,       /* the target is the message, or the number of a shared payload */
     AUDIT_SCHEDULE_RUN = 36, /* the scope is the schedule, and the target its message */
+    AUDIT_NODE_REMOVED = 37, /* the scope is the node */
 };
-#define AUDIT_ACTION_COUNT 37
+#define AUDIT_ACTION_COUNT 38
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 

@@ -6,6 +6,7 @@ core_sources += files(
   'kafka_health.c',
   'kafka_monitor.c',
   'kafka_topic.c',
+  'members.c',
   'node.c',
   'node_state.c',
   'postmark.c',

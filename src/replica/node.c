@@ -75,6 +75,7 @@ void node_start(struct node *n, uint64_t seed) {
     rng_seed(&n->rng, seed);
     buf_init(&n->part, SIZE_MAX);
     struct judge *j = &n->judge;
+    n->started_ms = now_ms(n);
     n->joined = UINT64_MAX;
     n->knows_log_id = j->is_begun && j->end % j->segment_bytes != 0;
     n->is_scanning = j->next == 0;
@@ -241,9 +242,12 @@ static void hear_report(struct node *n, const struct postmark *e, const struct r
         return; /* a second process with the leader's name does not displace it */
     if (e->sender == n->judge.leader)
         n->resignation = r->resignation;
+    n->has_new_peer |= p->sender != e->sender || p->is_removed;
     p->sender = e->sender;
     p->heard_ms = now_ms(n);
     p->report = *r;
+    p->read_position = n->judge.whole;
+    p->is_removed = false;
     /* A report that follows this node's own is about as old as that was on arrival. */
     if (e->sender == n->me)
         n->report_lag_ms = 1 + p->heard_ms - e->sent_ms;

@@ -42,7 +42,9 @@ struct node_peer {
     uint64_t sender; /* of its last start; 0 = there is none */
     int64_t heard_ms;
     struct report report;
-    int64_t clock_base_ms; /* its system clock minus this node's clock_ms(); 0 = unknown */
+    int64_t clock_base_ms;  /* its system clock minus this node's clock_ms(); 0 = unknown */
+    uint64_t read_position; /* where the log in the topic ended at its last report */
+    bool is_removed;        /* from the members, since that report; known to the leader only */
 };
 
 /* Where a record stands that begins a segment. */
@@ -79,6 +81,7 @@ struct node {
     uint64_t duplicate;       /* the last sender that was logged for using this node's name */
     uint64_t foreign_records; /* skipped since the start */
     uint64_t overhead_bytes;  /* read since the newest segment began, other than log data */
+    int64_t started_ms;
     int64_t grace_until_ms;
     int64_t heard_ms;           /* when the last record that counts came */
     int64_t patience_ms;        /* how long to wait for the next */
@@ -92,6 +95,7 @@ struct node {
     enum failover_reason resignation;  /* of the current epoch's leader */
     enum failover_reason claim_reason; /* of this node's last claim */
     struct node_peer peers[NODES_MAX];
+    bool has_new_peer;       /* since members_turn last ran */
     struct node_mark *marks; /* oldest first */
     size_t mark_count, mark_cap;
 

@@ -408,7 +408,7 @@ static unsigned common_format(const struct replica *r) {
     unsigned common = LOG_RECORD_FORMAT;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
         unsigned format = p->report.format > 0 ? p->report.format : LOG_FORMAT_VERSION;
-        if (format < common && now_ms(r) - p->heard_ms < RETIRED_MS)
+        if (format < common && !p->is_removed && now_ms(r) - p->heard_ms < RETIRED_MS)
             common = format;
     }
     return common;

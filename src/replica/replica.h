@@ -46,6 +46,9 @@ struct replica {
     int64_t warning_due_ms;
     struct repair repair;
     struct log_trouble error;
+    char inherited[NODES_MAX][NODE_NAME_MAX + 1]; /* see members_inherit */
+    size_t inherited_count;
+    int64_t members_due_ms;
     int64_t saved_ms;
     /* What is to be written into the file, from the loop thread to the log's and back. */
     struct buf save;

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 
 #define NODE_NAME_MAX 63
+#define REPORT_VERSION_BYTES 24
 #define REPORT_TAGS_BYTES 321
 
 /* Why the leader of a cluster changed. */
@@ -28,7 +29,7 @@ const char *failover_reason_name(enum failover_reason reason);
 
 struct report {
     char name[NODE_NAME_MAX + 1];
-    char version[24];
+    char version[REPORT_VERSION_BYTES];
     char doors[512];   /* a line each, "http 10.0.0.1:8072" */
     uint64_t position; /* so far it has the log on its disk */
     bool is_full;      /* its disk has no room for new messages */

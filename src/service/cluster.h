@@ -1,6 +1,8 @@
 /* The state of the cluster as this node sees it, for the API, the metrics and the doctor. Loop thread. */
 #pragma once
 
+#include "base/bytes.h"
+#include "base/err.h"
 #include "model/certificate_status.h"
 #include "model/scrub_status.h"
 
@@ -8,11 +10,14 @@
 #include <stdint.h>
 
 #define CLUSTER_NODES_MAX 16
+#define CLUSTER_NODE_NAME_BYTES 64
+#define CLUSTER_VERSION_BYTES 24
 #define CLUSTER_ERROR_KINDS_MAX 12
 
+/* A member of the cluster. Its pointers are valid for this turn. */
 struct cluster_node {
-    const char *name, *version; /* valid for this turn */
-    const char *doors;          /* a line each, "http 10.0.0.1:8072" */
+    char name[CLUSTER_NODE_NAME_BYTES], version[CLUSTER_VERSION_BYTES];
+    const char *doors; /* a line each, "http 10.0.0.1:8072" */
     bool leads;
     bool is_away;          /* it was not heard of lately */
     bool is_full;          /* its disk has no room for new messages */
@@ -59,6 +64,7 @@ struct cluster_view {
     struct cluster_error errors[CLUSTER_ERROR_KINDS_MAX];
 };
 
+struct act;
 struct service;
 
 enum hand_over {
@@ -72,4 +78,7 @@ enum hand_over {
 struct cluster_calls {
     void (*look)(const struct service *s, struct cluster_view *ret);
     enum hand_over (*hand_over)(struct service *s, const char *node);
+    /* As members_remove and members_inherit in replica/members.h. */
+    enum err (*remove_member)(struct service *s, struct span node, const struct act *act);
+    void (*inherit_member)(struct service *s, struct span node);
 };

@@ -89,7 +89,7 @@ ELSEWHERE = {"401", "403", "408", "411", "413", "414", "431", "503", "507", "400
 TOO_QUICK = {("patch", "/discards/{}"): {"200"}, ("post", "/queues/{}/seek"): {"409"}}
 # These need a cluster: tests/cluster.
 OF_A_CLUSTER = {("get", "/cluster"): {"200"}, ("post", "/cluster/lead"): {"202", "409", "422"},
-                ("get", "/queues/{}/uids/{}"): {"409"}}
+                ("post", "/cluster/remove"): {"200", "409", "422"}, ("get", "/queues/{}/uids/{}"): {"409"}}
 # This needs a broker: tests/sources.
 OF_A_BROKER = {("post", "/sources/{}/skip"): {"200", "409"}}
 
@@ -130,6 +130,7 @@ def provoke(client, queue):
         yield one("post", path, {"colour": 1})
     yield one("get", "/cluster")
     yield one("post", "/cluster/lead", {"node": "b"})
+    yield one("post", "/cluster/remove", {"node": "b"})
     yield one("post", "/session", {"token": "any"})
     yield one("post", "/session", {"colour": 1})
     yield one("delete", "/session")

@@ -31,6 +31,10 @@ def changing(*replies):
 @pytest.mark.parametrize("args, said", [
     (["follow"], "follow: must be lead or init"),
     (["lead"], "needs the name of a node"),
+    (["remove"], "remove needs the name of a node"),
+    (["remove", "b"], "this needs --yes"),
+    (["remove", "b", "--no-wait"], "--no-wait requires lead"),
+    (["lead", "b", "--yes"], "--yes requires remove"),
     (["lead", "b", "c"], "one argument too many"),
     (["--reason", "x"], "require lead"),
     (["-q", "init", "kafka://x/y"], "init comes first"),
@@ -81,9 +85,21 @@ def test_nobody_takes_over(fake):
     assert "b is not the leader after 30 s" in f.cli.fails(1, "cluster", "lead", "b", timeout=60)
 
 
+@pytest.mark.parametrize("silences", [[3000, 4000, 5001], [300, 900, 100], [60000]], ids=["just stopped", "live", "absent"])
+def test_a_removal_waits_until_the_node_is_absent_or_reports(fake, silences):
+    left = list(silences)
+
+    def reply(method, *_):
+        return 200, {**cluster("a", 1), "nodes": [node("a", leads=True)] + ([node("c", heard_ms_ago=left.pop(0))] if method == "GET" else [])}
+
+    f = fake(reply)
+    assert [n["name"] for n in f.cli.ok("cluster", "remove", "c", "--yes", "--reason", "replaced", "-o", "ndjson")] == ["a"]
+    assert not left and f.requests[-1][:3] == ("POST", "/cluster/remove", {"node": "c", "reason": "replaced"})
+
+
 def test_completion(fake):
     f = fake(lambda *_: (200, cluster("a", 1)))
 
     def offered(*words):
         return [line.split("\t")[0] for line in f.cli.run("completion", "words", "--", "cluster", *words).stdout.splitlines()]
-    assert offered("") == ["lead", "init"] and offered("lead", "") == ["a", "b", "c"]
+    assert offered("") == ["lead", "remove", "init"] and offered("lead", "") == offered("remove", "") == ["a", "b", "c"]

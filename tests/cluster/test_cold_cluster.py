@@ -35,6 +35,8 @@ def test_replication_and_a_hand_over(broker, tmp_path):
         standby.client.close()
         standby.client.connect()
         assert len(standby.client.queue("backlog").claim_many(COUNT)) == COUNT
+        leader.server.stop()
+        eventually(lambda: standby.client.post("/cluster/remove", {"node": leader.server.name}).status == 200)
         standby.assert_read_in_background()
     finally:
         cluster.stop()

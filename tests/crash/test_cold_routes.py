@@ -129,7 +129,8 @@ REQUESTS = [
 # These need a setup of their own.
 OTHER_TESTS = {"PUT /presence": "api/messages/test_presence.py", "DELETE /queues/{queue}/polls": "api/messages/test_presence.py",
                "GET /scans/{id}": "crash/test_cold_routes.py", "GET /cluster": "cluster/test_cold_cluster.py",
-               "POST /cluster/lead": "cluster/test_cold_cluster.py", "POST /sources/{queue}/skip": "sources/kafka/test_cold_kafka.py"}
+               "POST /cluster/lead": "cluster/test_cold_cluster.py", "POST /sources/{queue}/skip": "sources/kafka/test_cold_kafka.py",
+               "POST /cluster/remove": "cluster/test_cold_cluster.py"}
 
 
 def test_each_route_has_a_request():

@@ -22,6 +22,7 @@
  *   the disk is full, or fails                                          fill_disk, fail_calls
  *   a sync does not finish; disks are slow; an empty node is small      hang_disk; cluster_disks.c
  *   Kafka refuses writes; another program writes to the topic           refuse_writes, write_foreign
+ *   a node joins, is absent through restarts, is removed, returns       cluster_membership.c
  *   a lost tail, retention, an interrupted init, a duplicate name       cluster_scenarios.c
  *
  * Not here: a claim against a living leader (there is none), other sizes of segments (test_judge.c), records over the size limit (frames go
@@ -64,6 +65,9 @@ enum cluster_control {
     BROKEN_HUNG_CLAIMS,     /* N8 */
     BROKEN_SLOW_SUCCEEDS,   /* N8 */
     BROKEN_OBSOLETE_LOADED, /* R5 */
+    /* Each of these is found by the scenario of cluster_membership.c. */
+    BROKEN_OLD_REPORTS_COUNT, /* M2 */
+    BROKEN_MEMBERS_UNSTORED,  /* M1 */
     BROKEN_COUNT,
 };
 
@@ -167,6 +171,8 @@ void cluster_run_scenario(struct cluster *c, uint64_t seed);
 
 void scenario_run_for(struct cluster *c, int64_t ms);
 void scenario_stop(struct member *m);
+/* Starts it with an empty disk. */
+void scenario_replace_machine(struct member *m);
 /* Enqueues messages into a queue that the random load does not use, until each is acknowledged. */
 void scenario_keep(struct cluster *c, size_t count, size_t bytes);
 /* Receives and completes all of those messages. */
@@ -175,6 +181,14 @@ void scenario_consume(struct cluster *c, size_t expected);
 void scenario_hung_leader(struct cluster *c);
 void scenario_slow_disks(struct cluster *c);
 void scenario_empty_node(struct cluster *c);
+
+/* -- members (cluster_membership.c) -------------------------------------------------------------- */
+
+void scenario_membership(struct cluster *c);
+/* What the server does on a leader, and an operator who now and then tries to remove any node. */
+void membership_turn(struct member *leader);
+/* Waits until every node shows exactly the regular nodes as members, all of them live. */
+void membership_check_complete(struct cluster *c);
 
 /* -- a node and its owner (cluster_member.c) ----------------------------------------------------- */
 

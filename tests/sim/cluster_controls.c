@@ -88,6 +88,10 @@ void control_turn(struct member *m) {
     case BROKEN_OBSOLETE_LOADED:
         m->replica.load_position = 0;
         break;
+    case BROKEN_OLD_REPORTS_COUNT:
+        for (struct node_peer *p = n->peers; p < n->peers + NODES_MAX; p++)
+            p->read_position = UINT64_MAX;
+        break;
     case BROKEN_TRIMMED_EARLY:
         if (m->leads)
             node_trim(n, n->judge.end / n->judge.segment_bytes);

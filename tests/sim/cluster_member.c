@@ -230,6 +230,8 @@ static void lead(struct member *m) {
     load_serve(m);
     (void)engine_tick(m->engine, now);
     load_check_schedule(m, now);
+    if (m->has_begun)
+        membership_turn(m);
     if (!m->c->pauses_compaction)
         (void)engine_clean(m->engine);
     if (cluster_chance(m->c, 30))
@@ -281,6 +283,7 @@ void member_turn(struct member *m) {
     struct replica_next next;
     if (m->replica.log != NULL)
         log_health_update(m->replica.log, boot_clock(m), LOG_DISK_TIMEOUT_MS);
+    m->replica.node.report.clock_ms = wall_clock(m);
     control_turn(m);
     if (m->awaits_disk) {
         await_disk(m);

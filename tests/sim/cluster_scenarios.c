@@ -24,7 +24,7 @@ void scenario_stop(struct member *m) {
     m->starts_at = INT64_MAX;
 }
 
-static void replace_machine(struct member *m) {
+void scenario_replace_machine(struct member *m) {
     member_release(m);
     member_init(m, m->c, m->number);
     member_open(m);
@@ -80,7 +80,7 @@ static void lose_since(struct cluster *c, int64_t offset) {
     c->has_lost = true;
     while (c->partition.next > offset)
         partition_lose(&c->partition, 1);
-    replace_machine(&c->witness);
+    scenario_replace_machine(&c->witness);
 }
 
 /* Acknowledges messages, sometimes under two leaders, and returns the offset before them. */
@@ -120,7 +120,7 @@ static void hidden_gap(struct cluster *c) {
     while (c->partition.next < end)
         partition_append(&c->partition, span_str("other"), span_str("hello"));
     scenario_run_for(c, 3000);
-    replace_machine(after(leader));
+    scenario_replace_machine(after(leader));
     cluster_converge(c, REPAIR_MS);
     scenario_consume(c, 5);
 }
@@ -181,7 +181,7 @@ static void deleted_start(struct cluster *c) {
     struct carrier transport = leader->replica.node.carrier;
     transport.calls->trim(transport.self, offset);
     scenario_stop(leader);
-    replace_machine(after(outdated));
+    scenario_replace_machine(after(outdated));
     outdated->starts_at = 0;
     uint64_t wins = c->report->wins;
     scenario_run_for(c, 20000);
@@ -200,7 +200,7 @@ static void interrupted_init(struct cluster *c) {
     lose_since(c, c->partition.stored[0].offset);
     cluster_begin_log(c, 3 * SEGMENT);
     for (int i = 0; i < MEMBERS; i++)
-        replace_machine(&c->members[i]);
+        scenario_replace_machine(&c->members[i]);
     uint64_t wins = c->report->wins;
     scenario_run_for(c, 20000);
     if (c->report->wins != wins)
@@ -273,13 +273,15 @@ static void check_failover(struct cluster *c) {
 
 void cluster_run_scenario(struct cluster *c, uint64_t seed) {
     static void (*const scenarios[])(struct cluster *) = {
-        cluster_lose,        lost_tail,           hidden_gap,       overwritten_tail,
-        lost_topic,          deleted_start,       interrupted_init, full_standby,
-        duplicate_name,      idle_cluster,        oversized_write,  scenario_hung_leader,
-        scenario_slow_disks, scenario_empty_node,
+        cluster_lose,        lost_tail,           hidden_gap,          overwritten_tail,
+        lost_topic,          deleted_start,       interrupted_init,    full_standby,
+        duplicate_name,      idle_cluster,        oversized_write,     scenario_hung_leader,
+        scenario_slow_disks, scenario_empty_node, scenario_membership,
     };
     partition_make_reliable(&c->partition);
     scenario_run_for(c, 8000);
+    cluster_converge(c, REPAIR_MS);
+    membership_check_complete(c);
     cluster_converge(c, REPAIR_MS);
     cluster_check_repair(c, seed);
     check_failover(c);
@@ -288,6 +290,8 @@ void cluster_run_scenario(struct cluster *c, uint64_t seed) {
         c->members[i].failures = 0;
     if (c->control == BROKEN_NOTHING)
         scenarios[seed % (sizeof scenarios / sizeof *scenarios)](c);
+    else if (c->control >= BROKEN_OLD_REPORTS_COUNT)
+        scenario_membership(c);
     else if (c->control == BROKEN_OBSOLETE_LOADED)
         scenario_empty_node(c);
     else if (c->control == BROKEN_SLOW_SUCCEEDS)

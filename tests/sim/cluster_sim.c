@@ -49,6 +49,8 @@ static const char *const control_names[BROKEN_COUNT] = {
     [BROKEN_HUNG_CLAIMS] = "hung-claims",
     [BROKEN_SLOW_SUCCEEDS] = "slow-succeeds",
     [BROKEN_OBSOLETE_LOADED] = "obsolete-loaded",
+    [BROKEN_OLD_REPORTS_COUNT] = "old-reports-count",
+    [BROKEN_MEMBERS_UNSTORED] = "members-unstored",
 };
 
 struct options {

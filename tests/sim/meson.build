@@ -7,7 +7,7 @@ sim_program = executable('sim', ['clock_world.c', 'delivery_ledger.c', 'delivery
 
 # That of a cluster.
 sim_cluster_program = executable('sim-cluster',
-  ['cluster_checks.c', 'cluster_controls.c', 'cluster_disks.c', 'cluster_faults.c', 'cluster_load.c', 'cluster_losses.c', 'cluster_member.c', 'cluster_partition.c', 'cluster_repair.c', 'cluster_scenarios.c', 'cluster_sim.c', 'cluster_world.c', 'seeds.c'],
+  ['cluster_checks.c', 'cluster_controls.c', 'cluster_disks.c', 'cluster_faults.c', 'cluster_load.c', 'cluster_losses.c', 'cluster_member.c', 'cluster_membership.c', 'cluster_partition.c', 'cluster_repair.c', 'cluster_scenarios.c', 'cluster_sim.c', 'cluster_world.c', 'seeds.c'],
   c_args: '-DSIM_SEEDS="@0@"'.format(meson.current_source_dir() / 'cluster_seeds.txt'),
   include_directories: tests_include,
   dependencies: sim_dep,

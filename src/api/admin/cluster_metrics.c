@@ -72,6 +72,8 @@ void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
               node_is_up);
     put_nodes(out, v, "nixie_cluster_behind_bytes",
               "Replication lag: log bytes not yet on the node's disk.", node_behind_bytes);
+    put_one(out, "nixie_cluster_members", "gauge",
+            "Nodes that the cluster expects, including absent ones.", v->count);
     put_one(out, "nixie_cluster_epoch", "gauge", "Leader epoch; increases with each leader change.",
             v->epoch);
     put_head(out, "nixie_cluster_failover_age_seconds", "gauge",

@@ -1,5 +1,6 @@
-/* nixie cluster: the nodes of a cluster, and which of them leads. `nixie cluster init` is the server's
+/* nixie cluster: the members of a cluster, and which of them leads. `nixie cluster init` is the server's
  * (app/cluster_init.c). */
+#include "cli/ask.h"
 #include "cli/commands/commands.h"
 #include "cli/input.h"
 #include "cli/options.h"
@@ -16,6 +17,7 @@
 enum {
     LEAD_MS = 30000, /* until another node must lead */
     LOOK_MS = 200,
+    LIVE_MS = 5000,           /* for which a silent node counts as live */
     CONFIRMED_MOST_MS = 1500, /* then nobody is answered who asks for messages */
 };
 
@@ -116,25 +118,69 @@ static int wait_for(struct remote *r, const char *node, int64_t epoch) {
 }
 
 static const char *reason;
-static bool is_not_waiting;
+static bool is_not_waiting, is_confirmed;
 
-static int lead(struct remote *r, const char *node) {
+static int post_node(struct remote *r, const char *path, const char *node) {
     struct json_writer w;
-    begin(r, "/cluster/lead");
+    begin(r, path);
     json_writer_init(&w, &r->body);
     json_begin(&w, '{');
     body_put_text(&w, "node", node);
     body_put_text(&w, "reason", reason);
     json_end(&w, '}');
-    int code = remote_call(r, "POST", node);
+    return remote_call(r, "POST", node);
+}
+
+static int lead(struct remote *r, const char *node) {
+    int code = post_node(r, "/cluster/lead", node);
     if (code >= 0)
         return code;
     return is_not_waiting ? print(r->cli, r->reply)
                           : wait_for(r, node, reply_number(r->reply, "epoch", 0));
 }
 
+/* -- removal --------------------------------------------------------------------------------- */
+
+static const struct json *find_node(const struct json *cluster, const char *name) {
+    const struct json *nodes = member_array(cluster, "nodes");
+    for (size_t i = 0; i < json_count(nodes); i++) {
+        if (span_equal_str(member_text(json_at(nodes, i), "name"), name))
+            return json_at(nodes, i);
+    }
+    return NULL;
+}
+
+/* A node that has just stopped counts as live for a few seconds. Waits until they have passed, or the node reports again. */
+static int wait_while_silent(struct remote *r, const char *name) {
+    for (int64_t silent_ms = -1;; sleep_ms(LOOK_MS)) {
+        begin(r, "/cluster");
+        int code = remote_call(r, "GET", NULL);
+        if (code >= 0)
+            return code;
+        const int64_t heard_ms_ago = member_integer(find_node(r->reply, name), "heard_ms_ago", -1);
+        if (heard_ms_ago <= silent_ms || heard_ms_ago > LIVE_MS)
+            return -1;
+        silent_ms = heard_ms_ago;
+    }
+}
+
+static int remove_node(struct remote *r, const char *node) {
+    int code =
+        is_confirmed
+            ? -1
+            : ask_yes(r->cli, "Remove this node, so that its absence is no longer reported?");
+    if (code < 0)
+        code = wait_while_silent(r, node);
+    if (code < 0)
+        code = post_node(r, "/cluster/remove", node);
+    return code < 0 ? print(r->cli, r->reply) : code;
+}
+
+/* -- the command ----------------------------------------------------------------------------- */
+
 static const struct option_spec options[] = {
     OPTION_REASON(&reason),
+    OPTION_YES(&is_confirmed),
     {.name = "no-wait",
      .flag = &is_not_waiting,
      .help = "do not wait for the node to become leader"},
@@ -142,6 +188,11 @@ static const struct option_spec options[] = {
 };
 
 static int run_cluster(struct cli *cli, char **args) {
+    const bool is_removal = args[0] != NULL && strcmp(args[0], "remove") == 0;
+    if (is_confirmed && !is_removal)
+        return cli_usage_error(cli, "--yes requires remove");
+    if (is_not_waiting && is_removal)
+        return cli_usage_error(cli, "--no-wait requires lead");
     if (args[0] == NULL)
         return reason != NULL || is_not_waiting
                    ? cli_usage_error(cli, "--reason and --no-wait require lead")
@@ -150,25 +201,29 @@ static int run_cluster(struct cli *cli, char **args) {
         return cli_usage_error(cli, "init comes first: nixie cluster init URL");
     if (strcmp(args[0], "leave") == 0)
         return cli_usage_error(cli, "leave comes first: nixie cluster leave DIR");
-    if (strcmp(args[0], "lead") != 0)
-        return cli_usage_error(cli, "%s: must be lead or init (or leave, on a stopped node)",
-                               args[0]);
+    if (strcmp(args[0], "lead") != 0 && !is_removal)
+        return cli_usage_error(
+            cli, "%s: must be lead or init (or remove or leave, for a stopped node)", args[0]);
     if (args[1] == NULL || args[1][0] == '\0')
-        return cli_usage_error(cli, "lead needs the name of a node");
+        return cli_usage_error(cli, "%s needs the name of a node", args[0]);
     int code = input_check_text(cli, "the node's name", args[1], LIMIT_QUEUE_NAME);
-    return code < 0 ? lead(cli->remote, args[1]) : code;
+    if (code >= 0)
+        return code;
+    return is_removal ? remove_node(cli->remote, args[1]) : lead(cli->remote, args[1]);
 }
 
 const struct command cluster_command = {
     .name = "cluster",
     .summary = "Show, create or leave a cluster, or trigger a failover",
-    .usage = "[lead NODE | init URL] [options]",
+    .usage = "[lead NODE | remove NODE | init URL] [options]",
     .help =
         "lead makes NODE the leader and waits up to 30 s. Requests may be briefly delayed or refused.\n"
+        "remove ends the membership of a stopped node, so that its absence is no longer reported.\n"
         "init creates the cluster's Kafka topic; see nixie cluster init --help.\n"
         "leave DIR converts a stopped node into a standalone server; see nixie cluster leave --help.\n",
     .examples = "  nixie cluster\n"
                 "  nixie cluster lead b --reason 'new kernel on a'\n"
+                "  nixie cluster remove c --reason 'replaced by d'\n"
                 "  nixie cluster init kafka://b1:9092,b2:9092,b3:9092/nixie\n",
     .args_max = 2,
     .options = options,

@@ -411,7 +411,8 @@ static void add_arguments(struct typed *t) {
     }
     if (t->args == 0)
         add_words_of_usage(t);
-    if (strcmp(t->command->name, "cluster") == 0 && t->args == 1 && strcmp(t->queue, "lead") == 0)
+    if (strcmp(t->command->name, "cluster") == 0 && t->args == 1 &&
+        (strcmp(t->queue, "lead") == 0 || strcmp(t->queue, "remove") == 0))
         add_members(t, "/cluster", "nodes", "name", "version");
     bool takes_topic = strstr(usage, "TOPIC") != NULL;
     if (takes_topic && t->args == (strcmp(t->command->name, "topic") == 0))

@@ -159,7 +159,7 @@ static bool review_key(struct step *t, uint32_t index) {
 }
 
 static int64_t longest_key_window(const struct engine_state *st) {
-    int64_t window_ms = st->sources.count > 0 ? SOURCE_KEY_MS_MAX : 1;
+    int64_t window_ms = source_table_has_sources(&st->sources) ? SOURCE_KEY_MS_MAX : 1;
     for (uint32_t i = 1; i <= st->topology.exchange_count; i++)
         if (exchange_at(st, i))
             window_ms = MAX(window_ms, exchange_at(st, i)->idempotency_window_ms);

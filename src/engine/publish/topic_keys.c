@@ -29,7 +29,7 @@ int64_t topic_keys_expire(struct engine *e, int64_t now) {
     if (!first || grace_is_active(&e->st))
         return TIME_NEVER;
     int64_t cutoff = first->at + SWEEP_MS;
-    if (e->st.sources.count > 0 && now < e->back_at + REDELIVERY_MS)
+    if (source_table_has_sources(&e->st.sources) && now < e->back_at + REDELIVERY_MS)
         return e->back_at + REDELIVERY_MS;
     if (cutoff > now)
         return cutoff;

@@ -48,6 +48,11 @@ struct source_entry *source_entry_at(const struct source_table *table, enum sour
                                                                                          : NULL;
 }
 
+bool source_table_has_sources(const struct source_table *table) {
+    return table->count > 1 || (table->count == 1 && !span_equal_str(table->items[0].image.source,
+                                                                     CLUSTER_MEMBERS_SOURCE));
+}
+
 static bool is_removed_by(const struct record_source *entry, const struct record_source *r) {
     if (r->kind == SOURCE_ENTRY_REMOVED && r->value.n > 0)
         return span_equal(entry->source, r->source) && entry->kind != SOURCE_ENTRY_POSITION &&

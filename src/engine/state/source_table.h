@@ -9,6 +9,9 @@ struct engine_state;
 
 #define LATE_RETURN_TOPICS 8
 
+/* The owner of the entry that lists a cluster's members. It is not valid UTF-8, so no source has this name. */
+#define CLUSTER_MEMBERS_SOURCE "\377cluster"
+
 /* engine/return_time.h */
 struct late_return {
     uint64_t topic; /* a hash */
@@ -40,6 +43,9 @@ struct source_entry *source_entry_find(const struct source_table *table,
 /* One of a source's entries of that kind, or NULL past the last. */
 struct source_entry *source_entry_at(const struct source_table *table, enum source_entry_kind kind,
                                      struct span source, size_t index);
+
+/* False if it is empty, or has only the list of a cluster's members. */
+bool source_table_has_sources(const struct source_table *table);
 
 void apply_source(struct engine_state *st, const struct record_source *r, uint64_t position,
                   size_t bytes);

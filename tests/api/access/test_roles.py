@@ -27,7 +27,7 @@ HANDLERS = {
                   queue_undiscard schedule_pause schedule_resume schedule_run unseen_dismiss unseen_restore""",
     "admin": """alerts_test push_test queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post
                 cluster_lead config backup backup_segment backup_record backup_pin backup_unpin token_create tokens token_revoke topic_delete
-                backup_retire
+                backup_retire cluster_remove
                 clock_release clock_reset receivers_test
                 sources source source_put source_delete source_pause source_resume source_skip source_return
                 source_withdraw source_remap repair repair_list""",

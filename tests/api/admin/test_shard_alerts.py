@@ -22,3 +22,9 @@ def test_a_label_keeps_a_shard_together_when_its_target_changes(tmp_path):
     before = {series.replace("billing:", "former:"): "1+0x5 stale" for series in shard("billing", True)}
     after = {series: "_x6 1+0x24" for series in shard("billing", True) if 'node="c"' not in series}
     assert firing(tmp_path, before | after | shard("shop", True), 30) == {"NixieNodeAway"}
+
+
+@pytest.mark.parametrize("values, expected", [("1+0x5 0+0x24", {"NixieNodeAway"}), ("1+0x5 0+0x5 stale", set())], ids=["absent", "removed"])
+def test_a_removed_node_is_not_reported(tmp_path, values, expected):
+    members = {'nixie_cluster_members{job="nixie",instance="billing:8072"}': "3+0x30"}
+    assert firing(tmp_path, shard("billing", b=values) | members, 30) == expected
