@@ -23,11 +23,22 @@ enum err engine_note_follower(struct engine *e, int64_t now, const struct follow
 enum err engine_retire_follower(struct engine *e, int64_t now, struct span name,
                                 struct span actor) MUST_CHECK;
 
-/* Records that a backup of the state at `snapshot_at` was verified and stored. *ret_entry is the
- * number of its audit entry. ERR_DISK_FULL. */
-enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
-                              int64_t snapshot_at, bool is_follower, struct span actor,
-                              uint64_t *ret_entry) MUST_CHECK;
+/* Records that the backup `name`, which has an upload, begins. Uploads are expected from then on. `name` must satisfy
+ * follower_name_is_valid. ERR_DISK_FULL. */
+enum err engine_expect_upload(struct engine *e, int64_t now, struct span name) MUST_CHECK;
+/* Stops expecting uploads, and audits that. ERR_REFUSED if none is expected; ERR_DISK_FULL. */
+enum err engine_retire_upload(struct engine *e, int64_t now, struct span actor) MUST_CHECK;
+
+struct backup_report {
+    uint64_t id;
+    int64_t snapshot_at;
+    bool is_follower;
+    struct span upload; /* its name, as for engine_expect_upload, if it was uploaded; else empty */
+};
+
+/* Records that a backup was verified and stored. *ret_entry is the number of its audit entry. ERR_DISK_FULL. */
+enum err engine_record_backup(struct engine *e, int64_t now, const struct backup_report *report,
+                              struct span actor, uint64_t *ret_entry) MUST_CHECK;
 
 /* Audits that the server started with a log that ended at `position`, if the log has ever had a follower and the disk has room.
  * The entry outlives compaction, and shows a follower with later data that the disk was rolled back. */
@@ -36,8 +47,8 @@ void engine_record_start(struct engine *e, int64_t now, uint64_t position);
 /* Starts a new generation at entry->at, in a log that may lack changes which clients have seen, and
  * audits it. Message ids, death numbers, job numbers and lease tokens issued from now on differ
  * from those of the lost changes. `backup_at` replaces the time of the last backup. A restore also
- * puts retention on hold (engine/clock_guard.h). FOLLOWER_RESTORED replaces the followers. For offline tools:
- * it does not check for disk space. */
+ * puts retention on hold (engine/clock_guard.h). FOLLOWER_RESTORED replaces the followers, and an expected upload is
+ * awaited anew. For offline tools: it does not check for disk space. */
 void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t backup_at);
 
 /* True when a queue has the same number, name and creation time in both engines. This relates logs

@@ -42,23 +42,52 @@ static size_t put_followers(uint8_t *out, const struct log_identity *identity) {
     return n;
 }
 
-/* Stops at an invalid entry. */
-static void get_followers(struct span list, struct log_identity *ret) {
+/* Returns the bytes after the list. Stops at an invalid entry, and then returns none. */
+static struct span get_followers(struct span list, struct log_identity *ret) {
     if (list.n == 0 && ret->followed_at != 0)
         ret->followers[ret->follower_count++] =
             (struct follower_entry){FOLLOWER_UNNAMED, true, ret->followed_at, 0};
-    for (size_t n = 1; n + FOLLOWER_FIXED_BYTES <= list.n && ret->follower_count < list.p[0] &&
-                       ret->follower_count < FOLLOWERS_MAX;) {
+    if (list.n == 0)
+        return list;
+    size_t n = 1;
+    while (ret->follower_count < list.p[0]) {
+        if (n + FOLLOWER_FIXED_BYTES > list.n || ret->follower_count == FOLLOWERS_MAX)
+            return (struct span){0};
         const uint8_t *p = list.p + n;
         const struct span name = span_of(p + FOLLOWER_FIXED_BYTES, p[17]);
         n += FOLLOWER_FIXED_BYTES + name.n;
         if (n > list.n || !follower_name_is_valid(name))
-            return;
+            return (struct span){0};
         struct follower_entry *f = &ret->followers[ret->follower_count++];
         *f = (struct follower_entry){
             .at = get_time(p), .folder_id = le_get64(p + 8), .has_backup = p[16] != 0};
         memcpy(f->name, name.p, name.n);
     }
+    return span_of(list.p + n, list.n - n);
+}
+
+static size_t put_upload(uint8_t *out, const struct upload_state *upload) {
+    if (!upload_is_expected(upload))
+        return 0;
+    const size_t name_bytes = strlen(upload->name);
+    le_put64(out, (uint64_t)upload->backup_at);
+    le_put64(out + 8, (uint64_t)upload->awaited_since);
+    out[16] = (uint8_t)name_bytes;
+    memcpy(out + UPLOAD_FIXED_BYTES, upload->name, name_bytes);
+    return UPLOAD_FIXED_BYTES + name_bytes;
+}
+
+static struct upload_state get_upload(struct span data) {
+    struct upload_state upload = {0};
+    if (data.n < UPLOAD_FIXED_BYTES)
+        return upload;
+    const struct span name = span_of(data.p + UPLOAD_FIXED_BYTES, data.p[16]);
+    if (UPLOAD_FIXED_BYTES + name.n > data.n || !follower_name_is_valid(name))
+        return upload;
+    upload.backup_at = get_time(data.p);
+    upload.awaited_since = get_time(data.p + 8);
+    memcpy(upload.name, name.p, name.n);
+    return upload;
 }
 
 size_t log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES_MAX],
@@ -74,9 +103,11 @@ size_t log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES_MAX],
     le_put64(out + 56, (uint64_t)c->reset_at);
     le_put64(out + 64, (uint64_t)c->restored_before);
     le_put64(out + 72, (uint64_t)identity->followed_at);
-    if (needs_follower_list(identity))
-        return LOG_IDENTITY_FOLLOWED_BYTES +
-               put_followers(out + LOG_IDENTITY_FOLLOWED_BYTES, identity);
+    if (needs_follower_list(identity) || upload_is_expected(&identity->upload)) {
+        const size_t n = LOG_IDENTITY_FOLLOWED_BYTES +
+                         put_followers(out + LOG_IDENTITY_FOLLOWED_BYTES, identity);
+        return n + put_upload(out + n, &identity->upload);
+    }
     if (identity->followed_at != 0)
         return LOG_IDENTITY_FOLLOWED_BYTES;
     return c->seen_at || c->restored_before ? LOG_IDENTITY_CLOCK_BYTES : LOG_IDENTITY_BYTES;
@@ -97,9 +128,10 @@ bool log_identity_get(struct span data, struct log_identity *ret) {
                                           .restored_before = get_time(data.p + 64)};
     if (data.n >= LOG_IDENTITY_FOLLOWED_BYTES) {
         ret->followed_at = get_time(data.p + 72);
-        get_followers(
+        const struct span rest = get_followers(
             span_of(data.p + LOG_IDENTITY_FOLLOWED_BYTES, data.n - LOG_IDENTITY_FOLLOWED_BYTES),
             ret);
+        ret->upload = get_upload(rest);
     }
     return true;
 }

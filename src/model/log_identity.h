@@ -1,4 +1,4 @@
-/* The identity of a log, the time of its last backup, its followers, and the state of its clock. Stored as the data of
+/* The identity of a log, the time of its last backup, its followers, its upload, and the state of its clock. Stored as the data of
  * the engine record, which earlier releases ignore (src/backup/README.md#log-identity).
  * Pure functions; any thread. */
 #pragma once
@@ -9,12 +9,15 @@
 #define LOG_IDENTITY_CLOCK_BYTES 72    /* with one */
 #define LOG_IDENTITY_FOLLOWED_BYTES 80 /* with a follower */
 
-/* With these limits, an engine record fits LOG_STATE_ROOM. */
+/* With these limits, an engine record fits ENGINE_RECORD_ROOM. */
 #define FOLLOWERS_MAX 8
 #define FOLLOWER_NAME_MAX 72
 #define FOLLOWER_FIXED_BYTES 18
+#define UPLOAD_FIXED_BYTES 17
+#define UPLOAD_BYTES_MAX (UPLOAD_FIXED_BYTES + FOLLOWER_NAME_MAX)
 #define LOG_IDENTITY_BYTES_MAX                                                                     \
-    (LOG_IDENTITY_FOLLOWED_BYTES + 1 + FOLLOWERS_MAX * (FOLLOWER_FIXED_BYTES + FOLLOWER_NAME_MAX))
+    (LOG_IDENTITY_FOLLOWED_BYTES + 1 +                                                             \
+     FOLLOWERS_MAX * (FOLLOWER_FIXED_BYTES + FOLLOWER_NAME_MAX) + UPLOAD_BYTES_MAX)
 #define FOLLOWER_UNNAMED "unnamed" /* stands for all followers of release 0.6 */
 #define FOLLOWER_RESTORED                                                                          \
     "restored" /* stands for those before a restore or salvage, until a new one reports */
@@ -29,6 +32,26 @@ struct follower_entry {
 
 static inline int64_t follower_lag_ms(const struct follower_entry *f, int64_t now) {
     return now > f->at ? now - f->at : 1;
+}
+
+#define UPLOAD_RETIRE_NAME "upload" /* for nixie backup --retire */
+
+/* Stands for all backups that have an upload (src/backup/README.md#expected-uploads). All zeros if none is expected. */
+struct upload_state {
+    /* Of the backup that reported last, in the form of a follower's name. */
+    char name[FOLLOWER_NAME_MAX + 1];
+    /* Snapshot time of the newest uploaded backup. Until there is one, that of the last backup before `awaited_since`, or 0. */
+    int64_t backup_at;
+    int64_t awaited_since; /* the first attempt, or a later restore; 0 after a success */
+};
+
+static inline bool upload_is_expected(const struct upload_state *u) {
+    return u->name[0] != '\0';
+}
+
+/* The time since which an expected upload has not succeeded. */
+static inline int64_t upload_missing_since(const struct upload_state *u) {
+    return u->awaited_since != 0 ? u->awaited_since : u->backup_at;
 }
 
 /* See engine/clock_guard.h. In each member, 0 = none. */
@@ -49,6 +72,7 @@ struct log_identity {
     int64_t followed_at; /* like backup_at, for the audited backups of `nixie backup --follow` */
     size_t follower_count;
     struct follower_entry followers[FOLLOWERS_MAX];
+    struct upload_state upload;
 };
 
 /* Printable ASCII, of a valid length. */

@@ -374,6 +374,8 @@ def provoke_backup(client, queue):
         yield one("put", "/backup/pins/{key}", body, key="k")
     yield one("delete", "/backup/pins/{key}", key="k")
     yield one("post", "/backup", {"log_id": about.json["log_id"], "at_ms": 1, "follow": True, "follower": "k"})
+    yield one("post", "/backup", {"log_id": about.json["log_id"], "at_ms": 0, "upload": "k"})
+    yield one("delete", "/backup/followers/{key}", key="upload")
     yield one("get", "/backup")
     for _ in "retired", "unknown":
         yield one("delete", "/backup/followers/{key}", key="k")

@@ -20,5 +20,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         assert(follower_name_is_valid(span_str(a->name)) && strcmp(a->name, b->name) == 0);
         assert(a->at == b->at && a->folder_id == b->folder_id && a->has_backup == b->has_backup);
     }
+    assert(strcmp(first.upload.name, second.upload.name) == 0 &&
+           first.upload.backup_at == second.upload.backup_at &&
+           first.upload.awaited_since == second.upload.awaited_since);
     return 0;
 }

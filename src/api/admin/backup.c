@@ -1,6 +1,7 @@
 /* A copy of the log from a running server: GET /backup says what it is made of, GET /backup/segments/{number}
  * sends the bytes of a file, as fast as the client reads. Each piece is read on the aside thread.
- * /backup/pins/{name} keeps segments readable meanwhile. POST /backup records that a copy was verified and stored. */
+ * /backup/pins/{name} keeps segments readable meanwhile. POST /backup records that a copy was verified and stored,
+ * or that one with an upload begins. */
 #include "api/admin/backup.h"
 
 #include "api/admin/backup_pins.h"
@@ -218,9 +219,9 @@ static uint64_t field_id(const struct fields *f, const char *name) {
     return id;
 }
 
-/* `follower` is NULL for an ordinary backup. */
+/* `follower` is NULL for an ordinary backup, and `upload` is empty for one without an upload. */
 static void record(struct call *c, const struct backup *b, const struct follower_entry *follower,
-                   bool is_audited, struct span actor) {
+                   struct span upload, bool is_audited, struct span actor) {
     struct engine *engine = call_engine(c);
     if (b->log_id != engine_log_id(engine)) {
         reply_problem(&c->reply, 409, "another log", "the backup is not of this server's log");
@@ -232,8 +233,12 @@ static void record(struct call *c, const struct backup *b, const struct follower
         e = engine_note_follower(engine, c->now, follower, is_audited);
         backup_note_progress(c->api, c->now, follower);
     }
+    const struct backup_report report = {
+        .id = b->id, .snapshot_at = b->at, .is_follower = follower != NULL, .upload = upload};
     if (is_audited)
-        e = engine_record_backup(engine, c->now, b->id, b->at, follower != NULL, actor, &entry);
+        e = engine_record_backup(engine, c->now, &report, actor, &entry);
+    else if (upload.n > 0)
+        e = engine_expect_upload(engine, c->now, upload);
     if (e == ERR_REFUSED) {
         reply_problem(&c->reply, 409, "too many followers",
                       "the server lists at most %d; retire one", FOLLOWERS_MAX);
@@ -250,19 +255,27 @@ static void record(struct call *c, const struct backup *b, const struct follower
     json_end(&w, '}');
 }
 
+/* Empty if it is missing or invalid. */
+static struct span field_backup_name(const struct fields *f, const char *member) {
+    const struct span name = field_string(f, member, FOLLOWER_NAME_MAX);
+    if (follower_name_is_valid(name))
+        return name;
+    if (name.p != NULL)
+        field_error_add(f->errors, "", member, "bad_encoding", "must be printable ASCII");
+    return (struct span){0};
+}
+
 static struct follower_entry field_follower(const struct fields *f, int64_t at) {
     struct follower_entry report = {FOLLOWER_UNNAMED, at != 0, at, field_id(f, "folder_id")};
-    const struct span name = field_string(f, "follower", FOLLOWER_NAME_MAX);
-    if (follower_name_is_valid(name))
+    const struct span name = field_backup_name(f, "follower");
+    if (name.n > 0)
         snprintf(report.name, sizeof report.name, "%.*s", (int)name.n, (const char *)name.p);
-    else if (name.p != NULL)
-        field_error_add(f->errors, "", "follower", "bad_encoding", "must be printable ASCII");
     return report;
 }
 
 void handle_backup_record(struct call *c) {
-    static const char *const names[] = {"log_id",   "backup_id", "at_ms", "follow",
-                                        "follower", "folder_id", NULL};
+    static const char *const names[] = {"log_id",   "backup_id", "at_ms",  "follow",
+                                        "follower", "folder_id", "upload", NULL};
     const struct json *json;
     if (!call_body(c, true, &json))
         return;
@@ -272,24 +285,33 @@ void handle_backup_record(struct call *c) {
     b.id = field_id(&f, "backup_id");
     b.at = field_int(&f, "at_ms", 0, (int64_t)LIMIT_ID, 0);
     const struct follower_entry follower = field_follower(&f, b.at);
+    const struct span upload = field_backup_name(&f, "upload");
     fields_known(&f, names);
     const bool is_follower = field_bool(&f, "follow", false);
     field_require(&f, "log_id");
-    if (!is_follower)
+    if (is_follower && upload.n > 0)
+        field_error_add(f.errors, "", "upload", "conflict",
+                        "must not be given together with follow");
+    if (!is_follower && upload.n == 0)
         field_require(&f, "backup_id");
     field_require(&f, "at_ms");
     struct span actor;
     if (call_actor(c, &actor) && call_is_valid(c))
-        record(c, &b, is_follower ? &follower : NULL, json_get(json, "backup_id") != NULL, actor);
+        record(c, &b, is_follower ? &follower : NULL, upload, json_get(json, "backup_id") != NULL,
+               actor);
 }
 
 void handle_backup_retire(struct call *c) {
     struct span actor;
     if (!call_actor(c, &actor))
         return;
-    const enum err e = engine_retire_follower(call_engine(c), c->now, c->key, actor);
+    const bool is_upload = span_equal_str(c->key, UPLOAD_RETIRE_NAME);
+    enum err e = engine_retire_follower(call_engine(c), c->now, c->key, actor);
+    if (e == ERR_REFUSED && is_upload)
+        e = engine_retire_upload(call_engine(c), c->now, actor);
     if (e == ERR_REFUSED)
-        reply_problem(&c->reply, 404, "no such follower", "nixie backup --followers lists them");
+        reply_problem(&c->reply, 404, "no such follower", "%s",
+                      is_upload ? "no upload is expected" : "nixie backup --followers lists them");
     else if (e != OK)
         reply_error(&c->reply, e);
     else

@@ -78,15 +78,26 @@ static int64_t put_follower_metrics(const struct api *api, int64_t now, struct b
     return lag_ms;
 }
 
+static uint64_t age_seconds(int64_t at, int64_t now) {
+    return now > at ? (uint64_t)(now - at) / 1000 : 0;
+}
+
 void backup_metrics_put(struct api *api, int64_t now, struct buf *out) {
     const int64_t lag_ms = put_follower_metrics(api, now, out);
-    const int64_t at = engine_identity(api->service->engine).backup_at;
-    put_one(out, "nixie_backup_timestamp_seconds", "gauge",
-            "Snapshot time of the newest verified backup; 0 if there is none.",
-            (uint64_t)at / 1000);
+    const struct log_identity identity = engine_identity(api->service->engine);
+    const struct upload_state *upload = &identity.upload;
+    const int64_t at = upload_is_expected(upload) ? upload->backup_at : identity.backup_at;
+    put_one(
+        out, "nixie_backup_timestamp_seconds", "gauge",
+        "Snapshot time of the newest verified backup; 0 if there is none. While an upload is expected, only uploaded backups advance it.",
+        (uint64_t)at / 1000);
     if (at > 0)
-        put_one(out, "nixie_backup_age_seconds", "gauge", "Age of the newest verified backup.",
-                now > at ? (uint64_t)(now - at) / 1000 : 0);
+        put_one(out, "nixie_backup_age_seconds", "gauge",
+                "Age of the backup in nixie_backup_timestamp_seconds.", age_seconds(at, now));
+    put_one(
+        out, "nixie_backup_upload_age_seconds", "gauge",
+        "Age of the newest uploaded backup, or how long the first one has been awaited; 0 if no upload is expected.",
+        upload_is_expected(upload) ? age_seconds(upload_missing_since(upload), now) : 0);
     put_head(out, "nixie_backup_lag_seconds", "gauge",
              "Lag of the nixie backup --follow that is furthest behind; 0 without a follower.");
     buf_add_str(out, "nixie_backup_lag_seconds ");

@@ -31,10 +31,21 @@ static void print_summary(const struct source *s, const char *target) {
     buf_release(&text);
 }
 
+/* `true` is what the installed service runs until its UPLOAD is set. */
+static bool is_upload(const char *command) {
+    return command != NULL && strcmp(command, "true") != 0;
+}
+
 static int backup_to_folder(struct source *source, const char *path, size_t keep_count,
                             const char *command) {
     struct folder f;
     int code = folder_open(&f, source, path, keep_count);
+    /* Even with an unusable folder, because any step may fail or hang in every run. */
+    if (is_upload(command)) {
+        folder_name(&f, source->upload);
+        const int announce_code = source_announce_upload(source);
+        code = code == -1 ? announce_code : code;
+    }
     if (code == -1)
         code = folder_copy(&f);
     if (code == -1 && command != NULL) /* the folder stays locked, so no other run changes it */
@@ -80,7 +91,8 @@ static const struct option_spec options[] = {
      .value = "NAME",
      .text = &retired,
      .is_whole = true,
-     .help = "stop reporting the lag of a follower that was removed"},
+     .help =
+         "stop expecting a follower that was removed; with the name upload, stop expecting backups with --then"},
     OPTION_END,
 };
 
@@ -128,6 +140,7 @@ const struct command backup_command = {
         "it checks only their checksums, warns, and keeps the last verified backup too.\n"
         "Backups into the same folder are incremental, and a failed or interrupted run leaves the previous\n"
         "backup intact. - writes a tar archive to standard output.\n"
+        "Once a backup has run with a --then other than `true`, only such backups satisfy the server's backup-interval.\n"
         "--follow waits out outages and a full disk. It stops if its first copy fails, it is refused, or it finds another log.\n"
         "nixie restore creates a data directory from a backup, and nixie export --from extracts one queue.\n",
     .examples = "  nixie backup /backup/nixie --keep 48\n"

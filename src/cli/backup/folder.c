@@ -14,12 +14,15 @@
 #include "cli/backup/folder.h"
 
 #include "backup/files.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define PART ".part"
@@ -501,6 +504,23 @@ void folder_close(struct folder *f) {
     verifier_free(f->contents);
     if (f->dir >= 0)
         (void)close(f->dir);
+}
+
+void folder_name(const struct folder *f, char ret[static FOLLOWER_NAME_MAX + 1]) {
+    char host[HOST_NAME_MAX + 1] = "", path[PATH_MAX], name[sizeof host + sizeof path];
+    (void)gethostname(host, sizeof host - 1);
+    const int n =
+        snprintf(name, sizeof name, "%s:%s", host, realpath(f->path, path) ? path : f->path);
+    const uint64_t sum = hash64(span_str(name), 0);
+    const bool is_valid = follower_name_is_valid(span_str(name));
+    for (char *p = name; *p != '\0'; p++)
+        if (*p < ' ' || *p > '~')
+            *p = '_';
+    if (is_valid)
+        (void)snprintf(ret, FOLLOWER_NAME_MAX + 1, "%.*s", FOLLOWER_NAME_MAX, name);
+    else
+        (void)snprintf(ret, FOLLOWER_NAME_MAX + 1, "%.30s...%.30s-%08" PRIx32, name,
+                       name + MAX(n - 30, 0), (uint32_t)sum);
 }
 
 int folder_copy(struct folder *f) {

@@ -34,6 +34,8 @@ struct folder {
 /* Creates the folder if it is missing. Call folder_close whatever the result. */
 int folder_open(struct folder *f, struct source *source, const char *path, size_t keep);
 void folder_close(struct folder *f);
+/* Its name for the server: HOST:PATH, with a checksum in place of what does not fit. Works after a failed folder_open too. */
+void folder_name(const struct folder *f, char ret[static FOLLOWER_NAME_MAX + 1]);
 
 /* Replaces the backup with a snapshot of the server. Verifies all of it, and repairs the folder. At most once after folder_open. */
 int folder_copy(struct folder *f);

@@ -225,23 +225,9 @@ static int run_rounds(struct follower *w) {
 
 /* -- sessions ------------------------------------------------------------------------------------ */
 
-/* HOST:PATH, with a checksum in place of what does not fit. The folder's birth identifies it after a change of the host name, as
- * in a new container, and differs in a copy of the folder. */
+/* The folder's birth identifies it after a change of the host name, as in a new container, and differs in a copy of the folder. */
 static void identify(const struct folder *f, struct follower_entry *ret) {
-    char host[HOST_NAME_MAX + 1] = "", path[PATH_MAX], name[sizeof host + sizeof path];
-    (void)gethostname(host, sizeof host - 1);
-    const int n =
-        snprintf(name, sizeof name, "%s:%s", host, realpath(f->path, path) ? path : f->path);
-    const uint64_t sum = hash64(span_str(name), 0);
-    const bool is_valid = follower_name_is_valid(span_str(name));
-    for (char *p = name; *p != '\0'; p++)
-        if (*p < ' ' || *p > '~')
-            *p = '_';
-    if (is_valid)
-        (void)snprintf(ret->name, sizeof ret->name, "%.*s", FOLLOWER_NAME_MAX, name);
-    else
-        (void)snprintf(ret->name, sizeof ret->name, "%.30s...%.30s-%08" PRIx32, name,
-                       name + MAX(n - 30, 0), (uint32_t)sum);
+    folder_name(f, ret->name);
     struct statx s;
     if (statx(f->dir, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &s) == 0 &&
         (s.stx_mask & STATX_BTIME))

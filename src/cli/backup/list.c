@@ -124,7 +124,8 @@ int backup_list_followers(const struct cli *cli) {
 int backup_retire_follower(const struct cli *cli, const char *name) {
     struct remote *r = cli->remote;
     if (!follower_name_is_valid(span_str(name)))
-        return cli_usage_error(cli, "--retire needs a name from nixie backup --followers");
+        return cli_usage_error(
+            cli, "--retire needs a name from nixie backup --followers, or " UPLOAD_RETIRE_NAME);
     remote_begin(r);
     buf_add_str(&r->path, "/backup/followers/");
     text_add_segment(name, &r->path);

@@ -322,9 +322,26 @@ static struct remote *post_backup(const struct source *s, const struct backup *b
         body_put_text(&w, "follower", s->follower.name);
         backup_id_put(&w, "folder_id", s->follower.folder_id);
     }
+    if (s->upload[0] != '\0')
+        body_put_text(&w, "upload", s->upload);
     json_end(&w, '}');
     remote_run(r, "POST", 0);
     return r;
+}
+
+/* An older server lacks the route, or refuses a member that it does not know. */
+static bool is_report_unsupported(const struct remote *r) {
+    return r->status == 405 || r->status == 422;
+}
+
+int source_announce_upload(struct source *s) {
+    const int code = source_describe(s);
+    if (code >= 0)
+        return code;
+    const struct remote *r = post_backup(s, &(struct backup){.log_id = s->log.log_id}, false);
+    if (!is_report_unsupported(r))
+        (void)remote_check(r, "warning: the server did not record that this backup has an upload");
+    return -1;
 }
 
 /* An older server is asked again each time, because it may have been upgraded. */
@@ -333,7 +350,7 @@ void source_report_progress(struct source *s, const struct backup *b) {
     if (report.at == 0 && s->server_lacks_names)
         return;
     const struct remote *r = post_backup(s, &report, false);
-    s->server_lacks_follow = r->status == 405 || r->status == 422;
+    s->server_lacks_follow = is_report_unsupported(r);
     if (r->status != s->report_status && s->server_lacks_follow)
         cli_error(s->cli, "warning: the server is too old to show the lag of this backup");
     else if (r->status != s->report_status && r->status != 0)
@@ -345,6 +362,11 @@ uint64_t source_record(struct source *s, const struct backup *b) {
     if (!backup_is_verified(b))
         return 0;
     const struct remote *r = post_backup(s, b, true);
+    /* The announcement cannot decide this, because a cluster may have had a failover to another release since. */
+    if (s->upload[0] != '\0' && is_report_unsupported(r)) {
+        s->upload[0] = '\0';
+        r = post_backup(s, b, true);
+    }
     bool is_older_server = r->status == 405;
     if (is_older_server ||
         remote_check(r, "the backup is valid, but the server did not record it") >= 0)

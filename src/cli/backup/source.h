@@ -20,9 +20,10 @@ struct source {
     uint64_t pin; /* names the segments that the server keeps for this run */
     bool follows; /* the pin outlasts a successful run, and reaches beyond the snapshot */
     bool server_lacks_pins, server_lacks_follow,
-        server_lacks_names;         /* it is of an earlier release */
-    struct follower_entry follower; /* the name and folder that a follower reports */
-    long report_status;             /* of the last progress report */
+        server_lacks_names;             /* it is of an earlier release */
+    struct follower_entry follower;     /* the name and folder that a follower reports */
+    long report_status;                 /* of the last progress report */
+    char upload[FOLLOWER_NAME_MAX + 1]; /* the name of a backup with an upload; else empty */
     struct ticker ticker;
 };
 
@@ -62,6 +63,8 @@ void source_warn_of_damage(const struct source *s, const struct verifier *v);
 /* Whether the snapshot has a frame with this checksum at this position. */
 int source_has_frame(struct source *s, uint64_t position, uint64_t sum, bool *ret);
 
+/* Tells the server that the backup `s->upload` begins. Fails only if the server does not describe its log. */
+int source_announce_upload(struct source *s);
 /* Reports a stored backup to the server if it is verified. Returns the number of its audit entry,
  * or 0 if it was not recorded, which does not affect the backup. */
 uint64_t source_record(struct source *s, const struct backup *b);

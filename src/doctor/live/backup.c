@@ -24,6 +24,32 @@ static void report_missing_follower(doctor_found *found, void *ctx) {
     found(ctx, &f);
 }
 
+static bool is_overdue(int64_t missing_since, struct backup_expectation expected, int64_t now) {
+    return expected.interval_ms != 0 && expected.since != 0 &&
+           now - MAX(missing_since, expected.since) >= OVERDUE_INTERVALS * expected.interval_ms;
+}
+
+static void report_overdue_upload(const struct upload_state *upload, int64_t interval_ms,
+                                  int64_t now, doctor_found *found, void *ctx) {
+    struct buf fact = {.max = SIZE_MAX};
+    buf_add_str(&fact, "a backup with an upload is due every ");
+    text_add_duration(interval_ms, &fact);
+    buf_add_str(&fact, ", but none has succeeded for ");
+    text_add_duration(now - upload_missing_since(upload), &fact);
+    buf_printf(&fact, "; the last one to run was %s", upload->name);
+    const struct finding f = {
+        .code = "D153",
+        .severity = SEVERITY_WARN,
+        .is_certain = true,
+        .fact = buf_span(&fact),
+        .fix = span_str(
+            "read the log of that backup's timer or service, correct the failure, and run the "
+            "backup; if no upload is wanted any more, run nixie backup --retire " UPLOAD_RETIRE_NAME
+            "; see docs/runbook.md#a-backup-is-overdue")};
+    found(ctx, &f);
+    buf_release(&fact);
+}
+
 static void check_overdue(const struct log_identity *identity, struct backup_expectation expected,
                           int64_t now, doctor_found *found, void *ctx) {
     int64_t succeeded_at = identity->backup_at;
@@ -34,8 +60,7 @@ static void check_overdue(const struct log_identity *identity, struct backup_exp
             succeeded_at = MAX(succeeded_at, identity->followers[i].at);
     }
     const int64_t elapsed_ms = now - MAX(succeeded_at, expected.since);
-    if (expected.interval_ms == 0 || expected.since == 0 ||
-        elapsed_ms < OVERDUE_INTERVALS * expected.interval_ms)
+    if (!is_overdue(succeeded_at, expected, now))
         return;
     struct buf fact = {.max = SIZE_MAX};
     buf_add_str(&fact, succeeded_at == 0
@@ -59,7 +84,11 @@ static void check_overdue(const struct log_identity *identity, struct backup_exp
 void backup_findings(const struct service *s, const struct log_identity *identity,
                      struct backup_expectation expected, int64_t now, doctor_found *found,
                      void *ctx) {
-    check_overdue(identity, expected, now, found, ctx);
+    const struct upload_state *upload = &identity->upload;
+    if (upload_is_expected(upload) && is_overdue(upload_missing_since(upload), expected, now))
+        report_overdue_upload(upload, expected.interval_ms, now, found, ctx);
+    else
+        check_overdue(identity, expected, now, found, ctx);
     char fact[FOLLOWER_NAME_MAX + 128];
     struct finding f = {.is_advisory = true};
     for (size_t i = 0; i < identity->follower_count; i++) {

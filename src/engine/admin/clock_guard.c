@@ -23,8 +23,8 @@
 static void store(struct engine *e, int64_t now, struct log_identity identity,
                   const struct audit_entry *entry) {
     identity.clock.seen_at = now;
-    e->clock->is_unsaved =
-        !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM + (entry ? audit_bytes(entry) : 0));
+    e->clock->is_unsaved = !log_has_room(e->log, LOG_USE_REMOVE,
+                                         ENGINE_RECORD_ROOM + (entry ? audit_bytes(entry) : 0));
     if (e->clock->is_unsaved)
         e->st.identity = identity;
     else
@@ -96,6 +96,8 @@ static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t dista
     s->reset_at = now;
     identity.forked_at = MIN(identity.forked_at, now - 1);
     identity.backup_at = MIN(identity.backup_at, now);
+    identity.upload.backup_at = MIN(identity.upload.backup_at, now);
+    identity.upload.awaited_since = MIN(identity.upload.awaited_since, now);
     for (size_t i = 0; i < identity.follower_count; i++)
         identity.followers[i].at = MIN(identity.followers[i].at, now);
 

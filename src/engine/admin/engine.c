@@ -155,7 +155,7 @@ void engine_attach(struct engine *e, struct log *log) {
     e->reports.cause_fence = engine_fence(e); /* the plans of earlier runs are unknown */
     /* Without room, the log of an earlier release gets its identity during compaction. */
     if (e->st.engine_position == 0 ||
-        (!e->st.is_identity_stored && log_has_room(log, LOG_USE_SETTLE, LOG_STATE_ROOM)))
+        (!e->st.is_identity_stored && log_has_room(log, LOG_USE_SETTLE, ENGINE_RECORD_ROOM)))
         emit_engine(e);
     begin_parked_keys(e);
     /* The previous run may have ended while a queue was shrinking to a new limit. A replay cannot tell a new limit from a

@@ -516,7 +516,7 @@ static enum err plan_and_store(struct batch *b) {
     if (b->count > 0 && lacks_memory(b))
         return ERR_MEMORY_FULL;
     if (b->needs_ids &&
-        !log_has_room(b->engine->log, publish_log_use(b->request), b->bytes + LOG_STATE_ROOM))
+        !log_has_room(b->engine->log, publish_log_use(b->request), b->bytes + ENGINE_RECORD_ROOM))
         return ERR_DISK_FULL;
     if (b->engine->republish->count > 0 && b->request->may_postpone && !b->engine->is_committing &&
         !prefetch_originals(b))

@@ -59,25 +59,53 @@ void emit_identity(struct engine *e, const struct log_identity *identity,
     emit_engine_as(e, &r, identity, entry);
 }
 
-enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
-                              int64_t snapshot_at, bool is_follower, struct span actor,
-                              uint64_t *ret_entry) {
+static void expect_upload(struct log_identity *identity, int64_t now, struct span name) {
+    struct upload_state *upload = &identity->upload;
+    if (!upload_is_expected(upload))
+        *upload = (struct upload_state){.backup_at = identity->backup_at, .awaited_since = now};
+    snprintf(upload->name, sizeof upload->name, "%.*s", (int)name.n, (const char *)name.p);
+}
+
+enum err engine_expect_upload(struct engine *e, int64_t now, struct span name) {
+    struct log_identity identity = e->st.identity;
+    if (span_equal_str(name, identity.upload.name))
+        return OK;
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, ENGINE_RECORD_ROOM))
+        return ERR_DISK_FULL;
+    expect_upload(&identity, now, name);
+    emit_identity(e, &identity, NULL);
+    return OK;
+}
+
+static void note_upload(struct log_identity *identity, int64_t now,
+                        const struct backup_report *report) {
+    expect_upload(identity, now, report->upload);
+    struct upload_state *upload = &identity->upload;
+    const int64_t previous_at = upload->awaited_since == 0 ? upload->backup_at : 0;
+    upload->backup_at = MIN(MAX(previous_at, report->snapshot_at), now);
+    upload->awaited_since = 0;
+}
+
+enum err engine_record_backup(struct engine *e, int64_t now, const struct backup_report *report,
+                              struct span actor, uint64_t *ret_entry) {
     const struct act act = {.actor = actor,
-                            .reason = span_str(is_follower ? BACKUP_REASON_FOLLOW : "")};
+                            .reason = span_str(report->is_follower ? BACKUP_REASON_FOLLOW : "")};
     const struct act cut = act_cut(&act);
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_BACKUP,
-                                      .target = backup_id,
+                                      .target = report->id,
                                       .actor = cut.actor,
                                       .reason = cut.reason,
                                       .result = span_str("backup verified")};
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM + audit_bytes(&entry)))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, ENGINE_RECORD_ROOM + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     struct log_identity identity = e->st.identity;
     /* Concurrent backups finish in any order. */
-    identity.backup_at = MIN(MAX(identity.backup_at, snapshot_at), now);
-    if (is_follower)
-        identity.followed_at = MIN(MAX(identity.followed_at, snapshot_at), now);
+    identity.backup_at = MIN(MAX(identity.backup_at, report->snapshot_at), now);
+    if (report->is_follower)
+        identity.followed_at = MIN(MAX(identity.followed_at, report->snapshot_at), now);
+    if (report->upload.n > 0)
+        note_upload(&identity, now, report);
     *ret_entry = e->st.next_audit;
     emit_identity(e, &identity, &entry);
     return OK;
@@ -123,7 +151,7 @@ enum err engine_note_follower(struct engine *e, int64_t now, const struct follow
                          f->folder_id == report->folder_id && f->has_backup == report->has_backup;
     if (is_same && !stores_time)
         return OK;
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, ENGINE_RECORD_ROOM))
         return ERR_DISK_FULL;
     /* A follower that keeps failing its first copy must not look recent. */
     const int64_t at = !report->has_backup ? (is_new ? now : f->at)
@@ -141,6 +169,20 @@ enum err engine_note_follower(struct engine *e, int64_t now, const struct follow
     return OK;
 }
 
+/* Stores `identity`, which lacks what was retired. */
+static enum err emit_retirement(struct engine *e, int64_t now, const struct log_identity *identity,
+                                const char *result, struct span actor) {
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_BACKUP,
+                                      .actor = act_cut(&(struct act){.actor = actor}).actor,
+                                      .reason = span_str(BACKUP_REASON_RETIRE),
+                                      .result = span_str(result)};
+    if (!log_has_room(e->log, LOG_USE_SETTLE, ENGINE_RECORD_ROOM + audit_bytes(&entry)))
+        return ERR_DISK_FULL;
+    emit_identity(e, identity, &entry);
+    return OK;
+}
+
 enum err engine_retire_follower(struct engine *e, int64_t now, struct span name,
                                 struct span actor) {
     struct log_identity identity = e->st.identity;
@@ -149,16 +191,18 @@ enum err engine_retire_follower(struct engine *e, int64_t now, struct span name,
         return ERR_REFUSED;
     char result[FOLLOWER_NAME_MAX + 32];
     snprintf(result, sizeof result, "follower %s retired", identity.followers[i].name);
-    const struct audit_entry entry = {.at = now,
-                                      .action = AUDIT_BACKUP,
-                                      .actor = act_cut(&(struct act){.actor = actor}).actor,
-                                      .reason = span_str(BACKUP_REASON_RETIRE),
-                                      .result = span_str(result)};
-    if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM + audit_bytes(&entry)))
-        return ERR_DISK_FULL;
     remove_follower(&identity, i);
-    emit_identity(e, &identity, &entry);
-    return OK;
+    return emit_retirement(e, now, &identity, result, actor);
+}
+
+enum err engine_retire_upload(struct engine *e, int64_t now, struct span actor) {
+    struct log_identity identity = e->st.identity;
+    if (!upload_is_expected(&identity.upload))
+        return ERR_REFUSED;
+    char result[FOLLOWER_NAME_MAX + 32];
+    snprintf(result, sizeof result, "upload of %s retired", identity.upload.name);
+    identity.upload = (struct upload_state){0};
+    return emit_retirement(e, now, &identity, result, actor);
 }
 
 void engine_record_start(struct engine *e, int64_t now, uint64_t position) {
@@ -199,7 +243,12 @@ void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t back
                                     .generation = 1 + rng_below(&e->rng, UINT32_MAX),
                                     .forked_at = engine_newest_change(e),
                                     .backup_at = backup_at,
-                                    .clock = e->st.identity.clock};
+                                    .clock = e->st.identity.clock,
+                                    .upload = e->st.identity.upload};
+    if (upload_is_expected(&identity.upload)) {
+        identity.upload.backup_at = backup_at;
+        identity.upload.awaited_since = entry->at;
+    }
     if (e->st.identity.follower_count > 0) /* their folders cannot follow a new generation */
         identity.followers[identity.follower_count++] =
             (struct follower_entry){.name = FOLLOWER_RESTORED, .at = entry->at};

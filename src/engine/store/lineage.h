@@ -1,7 +1,11 @@
 /* Writes the engine record and the log's identity (engine/lineage.h). */
 #pragma once
 
+#include "engine/store/append.h"
 #include "engine/store/context.h"
+
+/* Room to ask for before an engine record, with the largest identity and the frame around it. */
+#define ENGINE_RECORD_ROOM (LOG_STATE_ROOM + UPLOAD_BYTES_MAX)
 
 /* Both assign a log id if there is none. */
 void emit_engine(struct engine *e);

@@ -386,6 +386,7 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     if (counters.next_audit < counters.audit_floor)
         counters.next_audit = counters.audit_floor;
     to->st.identity.clock = st->identity.clock;
+    to->st.identity.upload = st->identity.upload;
     emit_engine_image(to, &counters);
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
         write_queue(v, to, queue_at(st, i), now);
