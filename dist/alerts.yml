@@ -157,11 +157,11 @@ groups:
           summary: '{{ $labels.instance }}: the disk is predicted to fill up within four hours'
           runbook_url: 'docs/runbook.md#nixiediskfillsup'
       - alert: NixieBackupStale
-        expr: 'time() - (nixie_backup_timestamp_seconds > 0) > 26 * 3600'
+        expr: 'time() - (nixie_backup_timestamp_seconds > 0) > 26 * 3600 or nixie_backup_upload_age_seconds > 26 * 3600'
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }}: the newest verified backup is more than 26 hours old'
+          summary: '{{ $labels.instance }}: no backup has succeeded for 26 hours, or none with its upload'
           runbook_url: 'docs/runbook.md#nixiebackupstale'
       - alert: NixieBackupLag
         expr: 'nixie_backup_lag_seconds > 60'

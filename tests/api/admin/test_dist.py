@@ -290,6 +290,12 @@ def test_the_rule_fires_for_these_values(tmp_path, name):
     assert firing(tmp_path, after, later) == {name}
 
 
+def test_an_upload_that_has_never_succeeded_is_stale(tmp_path):
+    values = {"nixie_backup_timestamp_seconds{}": "0+0x9", "nixie_backup_upload_age_seconds{}": f"{26 * 3600 - 300}+60x9"}
+    assert firing(tmp_path, values, 4) == set()
+    assert firing(tmp_path, values, 6) == {"NixieBackupStale"}
+
+
 @pytest.mark.parametrize("days, left, fires", [(6, 6, False), (6, 1.6, False), (6, 1.4, True), (6, 0, True), (90, 15, False), (90, 13, True)])
 def test_the_certificate_rule_follows_the_lifetime(tmp_path, days, left, fires):
     now = 5 * 60
