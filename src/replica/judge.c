@@ -71,8 +71,8 @@ static bool lacks(const struct judge *j, const struct postmark *e) {
            e->sender == j->leader && e->seen == j->last && e->chain != j->chain;
 }
 
-enum verdict judge_record(struct judge *j, int64_t offset, const struct postmark *e,
-                          struct span value) {
+enum record_verdict judge_record(struct judge *j, int64_t offset, const struct postmark *e,
+                                 struct span value) {
     if (j->is_begun && offset < j->next)
         return VERDICT_BACK;
     if (!j->is_begun && !begins(e))

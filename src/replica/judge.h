@@ -26,7 +26,7 @@ struct judge {
     int64_t next;                /* the lowest offset that can come */
 };
 
-enum verdict {
+enum record_verdict {
     VERDICT_COUNTS,
     VERDICT_VOID,
     VERDICT_FOREIGN, /* of another log */
@@ -35,8 +35,8 @@ enum verdict {
 };
 
 /* An empty one is all zeros. */
-enum verdict judge_record(struct judge *j, int64_t offset, const struct postmark *e,
-                          struct span value);
+enum record_verdict judge_record(struct judge *j, int64_t offset, const struct postmark *e,
+                                 struct span value);
 
 /* The sum over a log that goes on with `value`. */
 uint64_t chain_add(uint64_t chain, struct span value);

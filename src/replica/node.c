@@ -390,7 +390,7 @@ static enum node_event on_data(struct node *n, const struct postmark *e, struct 
 }
 
 /* N5 */
-static bool has_lost_write(struct node *n, const struct postmark *e, enum verdict verdict) {
+static bool has_lost_write(struct node *n, const struct postmark *e, enum record_verdict verdict) {
     if (!has_won(n) || e->sender != n->me || e->epoch != n->judge.epoch)
         return false;
     if (e->kind == POSTMARK_DATA)
@@ -476,7 +476,7 @@ static enum node_event on_record(struct node *n, const struct carried *c, struct
         return fail(ret,
                     "a record in the topic is damaged (see docs/operations/cluster-recovery.md)");
     bool is_loss = shows_loss(j, &e);
-    enum verdict verdict = judge_record(j, c->offset, &e, c->value);
+    enum record_verdict verdict = judge_record(j, c->offset, &e, c->value);
     if (verdict == VERDICT_FOREIGN)
         return skip_foreign(n, c);
     is_loss |= verdict == VERDICT_LACKS;

@@ -27,7 +27,7 @@ static void check_report(struct span value) {
 static void check_judged(struct judge *j, int64_t offset, const struct postmark *e,
                          struct span value) {
     struct judge before = *j;
-    enum verdict verdict = judge_record(j, offset, e, value);
+    enum record_verdict verdict = judge_record(j, offset, e, value);
     assert(verdict != VERDICT_BACK);
     assert(j->is_begun || verdict == VERDICT_VOID);
     assert(!before.is_begun || j->epoch == before.epoch || j->epoch == before.epoch + 1);

@@ -95,6 +95,7 @@ unit_tests = [
   'log_damage',
   'log_grow',
   'log_line',
+  'members',
   'preamble',
   'prefetch',
   'log_part',

@@ -31,22 +31,22 @@ static struct postmark postmark_of(uint8_t kind, uint64_t sender, uint64_t epoch
                              .seen = judge.last};
 }
 
-static enum verdict pass(const struct postmark *e, const char *value) {
+static enum record_verdict pass(const struct postmark *e, const char *value) {
     return judge_record(&judge, offset++, e, span_str(value));
 }
 
-static enum verdict claim(uint64_t sender, uint64_t epoch) {
+static enum record_verdict claim(uint64_t sender, uint64_t epoch) {
     struct postmark e = postmark_of(POSTMARK_CLAIM, sender, epoch);
     return pass(&e, "{}");
 }
 
-static enum verdict data(uint64_t sender, uint64_t epoch, uint8_t flags, const char *value) {
+static enum record_verdict data(uint64_t sender, uint64_t epoch, uint8_t flags, const char *value) {
     struct postmark e = postmark_of(POSTMARK_DATA, sender, epoch);
     e.flags = flags;
     return pass(&e, value);
 }
 
-static enum verdict other(uint8_t kind, uint64_t sender, uint64_t epoch) {
+static enum record_verdict other(uint8_t kind, uint64_t sender, uint64_t epoch) {
     struct postmark e = postmark_of(kind, sender, epoch);
     return pass(&e, "");
 }
@@ -84,7 +84,7 @@ static void all_come_to_the_same(void) {
         if (rng_below(&rng, 8) == 0)
             e.position += 8;
         struct judge before = judge;
-        enum verdict verdict = pass(&e, "12345678");
+        enum record_verdict verdict = pass(&e, "12345678");
         for (int k = 0; k < 8; k++)
             CHECK(judge_record(&others[k], offset - 1, &e, span_str("12345678")) == verdict);
         verdicts[verdict]++;
