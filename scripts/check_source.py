@@ -61,7 +61,7 @@ MAY_INCLUDE = {
             "base", "model", "doctor/resources.h", "log", "net", "service", "replica", "alerts", "history", "http", "api", "desk", "cli",
             "backup", "outbound/proxy.h", "push", "sources",
             "protocols/amqp", "protocols/sqs", "protocols/otlp/otlp.h", "protocols/pubsub/pubsub.h", "protocols/servicebus/servicebus.h"},
-    "app/init": {"base", "app", "backup/files.h", "cli/build_options.h", "doctor/doctor.h", "net/tls.h"},
+    "app/init": {"base", "app", "backup/files.h", "cli/build_options.h", "doctor/doctor.h", "net/tls.h", "replica/files.h"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"doctor", "diagnosis", "alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h",
                        "service/cluster.h", "engine/damage.h", "log/log_damage.h", "log/format.h", "service/diagnosis.h", "credentials",

@@ -6,6 +6,7 @@
 #include "replica/kafka.h"
 #include "replica/node.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -134,6 +135,15 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
     default:
         return cluster_properties(text, &c->properties, t);
     }
+}
+
+bool cluster_set_by_name(struct cluster_settings *c, const char *name, const char *text,
+                         struct trouble *t) {
+    const struct setting *row = cluster_rows;
+    while (row->name != NULL && strcmp(row->name, name) != 0)
+        row++;
+    assert(row->name != NULL);
+    return cluster_set(c, row->id, text, t);
 }
 
 bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t) {

@@ -17,6 +17,9 @@ struct cluster_settings {
 extern const struct setting cluster_rows[]; /* the last has no name */
 
 bool cluster_set(struct cluster_settings *c, int id, const char *text, struct trouble *t);
+/* The same for the row with that name, which must exist. */
+bool cluster_set_by_name(struct cluster_settings *c, const char *name, const char *text,
+                         struct trouble *t);
 /* `may_be_public`: listeners may leave loopback. */
 bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t);
 void cluster_settings_release(struct cluster_settings *c);

@@ -101,3 +101,19 @@ def test_refusals_change_nothing(shell: Shell) -> None:
 def test_a_service_that_does_not_start_is_reported(shell: Shell) -> None:
     shell("sudo systemd-run --property=Type=notify $PWD/nixie/bin/nixie serve --data /var/lib/other")
     assert "the service does not run" in shell(f"! ({INIT})")
+
+
+def test_a_node_needs_a_certificate_and_replaces_no_single_server(shell: Shell) -> None:
+    """tests/cluster/test_system_node.py runs such a node."""
+    def refusal() -> str:
+        state = FILES + "; systemctl show --property=MainPID nixie"
+        before = shell(state)
+        printed = shell("sudo nixie init --system --cluster kafka://127.0.0.1:9/nixie --node b || test $? = 2")
+        assert shell(state) == before
+        return printed
+
+    shell(INSTALL_PACKAGE + "sudo systemctl daemon-reload")
+    assert "needs --tls-cert" in refusal()
+    shell("sudo systemctl start nixie; nixie enqueue welcome hello")
+    assert "holds the log of a single server" in refusal()
+    assert "hello" in shell("nixie claim welcome")

@@ -3,9 +3,11 @@
  * I1 Everything that was given is validated before the first file is written.
  * I2 nixie.conf is written last. If an earlier step fails, the new files are removed.
  * I3 An existing nixie.conf is never changed, and the data directory beside it is never initialized: an empty one may be a missing
- *    mount. The exception is the package's unedited file, as long as its server has never run. */
+ *    mount. The exception is the package's unedited file, as long as its server has never run.
+ * I4 With --cluster, it succeeds only if the installation cannot start as a single server. It does not contact Kafka. */
 #include "app/alert_settings.h"
 #include "app/init/files.h"
+#include "app/init/join.h"
 #include "app/init/lines.h"
 #include "app/init/next_steps.h"
 #include "app/init/system.h"
@@ -28,14 +30,17 @@
 
 struct init {
     const char *directory, *host, *tls_cert, *tls_key; /* as given, or NULL */
+    const char *token_file, *kafka_properties;         /* likewise */
     char *receivers[RECEIVER_ROLES];                   /* own the texts in `setup` */
     bool asks_for_help;
     struct setup setup;
     struct system system;
-    bool is_new;         /* this run writes nixie.conf */
-    bool needs_token;    /* the server is to use the file `token`, which may be missing */
-    struct buf existing; /* nixie.conf */
-    struct buf lines;    /* the new file, or what the existing one lacks */
+    bool is_new;             /* this run writes nixie.conf */
+    bool needs_token;        /* the server is to use the file `token`, which may be missing */
+    bool is_token_generated; /* by this run */
+    struct buf token;        /* for a missing file `token` */
+    struct buf existing;     /* nixie.conf */
+    struct buf lines;        /* the new file, or what the existing one lacks */
     struct changes changes;
 };
 
@@ -51,34 +56,58 @@ static void print_help(void) {
         "If nixie.conf exists, it changes no existing file, and lists the recommended lines that are\n"
         "missing. Run it again after an upgrade.\n\n"
         "options:\n"
-        "  --pager RECEIVER  where pages go, such as pagerduty:KEY\n"
-        "  --chat RECEIVER   where warnings go, such as slack:URL, teams:URL or json:URL\n"
-        "  --heartbeat URL   a service that alerts you when the server stops calling it\n"
-        "  --tls-cert FILE   PEM certificate chain; the server then accepts other machines\n"
-        "  --tls-key FILE    its private key\n"
-        "  --host NAME       the server's host name (default: the certificate's first)\n"
-        "  --system          use /etc/nixie and /var/lib/nixie; install the user nixie, the program and its systemd units; "
+        "  --pager RECEIVER         where pages go, such as pagerduty:KEY\n"
+        "  --chat RECEIVER          where warnings go, such as slack:URL, teams:URL or json:URL\n"
+        "  --heartbeat URL          a service that alerts you when the server stops calling it\n"
+        "  --tls-cert FILE          PEM certificate chain; the server then accepts other machines\n"
+        "  --tls-key FILE           its private key\n"
+        "  --host NAME              the server's host name (default: the certificate's first); a node with a certificate needs its own\n"
+        "  --cluster URL            set up a node of the cluster kafka://HOST:PORT,HOST:PORT/TOPIC\n"
+        "  --node NAME              the node's unique name\n"
+        "  --token-file FILE        the cluster's token (default: a new one, for the first node)\n"
+        "  --kafka-properties FILE  librdkafka properties, if Kafka requires authentication\n"
+        "  --system                 use /etc/nixie and /var/lib/nixie; install the user nixie, the program and its systemd units; "
         "start the service and an hourly backup\n\n"
         "exit status: 0 success; 1 a file could not be written, or the service did not start;\n"
         "2 wrong usage or invalid input\n\n"
         "examples:\n"
         "  nixie init /srv/nixie --pager pagerduty:KEY --chat slack:URL\n"
-        "  nixie init --system --tls-cert cert.pem --tls-key key.pem\n");
+        "  nixie init --system --tls-cert cert.pem --tls-key key.pem\n"
+        "  nixie init /srv/a --cluster kafka://b1:9092/nixie --node a --token-file token\n");
+}
+
+static bool check_node_arguments(const struct init *n) {
+    const struct setup *s = &n->setup;
+    if (!join_check_options(s->cluster, s->node, n->kafka_properties))
+        return false;
+    if (s->cluster == NULL)
+        return (n->token_file == NULL || init_fail("--token-file needs --cluster")) &&
+               (n->kafka_properties == NULL || init_fail("--kafka-properties needs --cluster"));
+    return n->tls_cert == NULL || n->host != NULL ||
+           init_fail(
+               "the certificate is the same on all nodes: give this node's own name with --host");
 }
 
 static bool read_arguments(struct init *n, int argc, char **argv) {
     enum { FIRST_TEXT = 256 };
-    const char **const texts[] = {&n->setup.pager, &n->setup.chat, &n->tls_cert,
-                                  &n->tls_key,     &n->host,       &n->setup.heartbeat};
-    static const struct option options[] = {{"pager", required_argument, NULL, FIRST_TEXT},
-                                            {"chat", required_argument, NULL, FIRST_TEXT + 1},
-                                            {"tls-cert", required_argument, NULL, FIRST_TEXT + 2},
-                                            {"tls-key", required_argument, NULL, FIRST_TEXT + 3},
-                                            {"host", required_argument, NULL, FIRST_TEXT + 4},
-                                            {"heartbeat", required_argument, NULL, FIRST_TEXT + 5},
-                                            {"system", no_argument, NULL, 's'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
+    const char **const texts[] = {&n->setup.pager,     &n->setup.chat, &n->tls_cert,
+                                  &n->tls_key,         &n->host,       &n->setup.heartbeat,
+                                  &n->setup.cluster,   &n->setup.node, &n->token_file,
+                                  &n->kafka_properties};
+    static const struct option options[] = {
+        {"pager", required_argument, NULL, FIRST_TEXT},
+        {"chat", required_argument, NULL, FIRST_TEXT + 1},
+        {"tls-cert", required_argument, NULL, FIRST_TEXT + 2},
+        {"tls-key", required_argument, NULL, FIRST_TEXT + 3},
+        {"host", required_argument, NULL, FIRST_TEXT + 4},
+        {"heartbeat", required_argument, NULL, FIRST_TEXT + 5},
+        {"cluster", required_argument, NULL, FIRST_TEXT + 6},
+        {"node", required_argument, NULL, FIRST_TEXT + 7},
+        {"token-file", required_argument, NULL, FIRST_TEXT + 8},
+        {"kafka-properties", required_argument, NULL, FIRST_TEXT + 9},
+        {"system", no_argument, NULL, 's'},
+        {"help", no_argument, NULL, 'h'},
+        {0}};
     opterr = 0;
     for (int found; (found = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
         n->asks_for_help |= found == 'h';
@@ -103,7 +132,9 @@ static bool read_arguments(struct init *n, int argc, char **argv) {
         return init_fail("give one directory, or --system; see nixie init --help");
     if ((n->tls_cert == NULL) != (n->tls_key == NULL))
         return init_fail("--tls-cert and --tls-key must be given together");
-    return n->host == NULL || n->tls_cert != NULL || init_fail("--host needs --tls-cert");
+    if (n->host != NULL && n->tls_cert == NULL)
+        return init_fail("--host needs --tls-cert");
+    return check_node_arguments(n);
 }
 
 /* -- validating ------------------------------------------------------------------------------ */
@@ -168,34 +199,37 @@ static bool choose_url(struct init *n, const char *cert, const char *key, const 
     return ok;
 }
 
+static bool fail_as_different(const char *copy, const char *original) {
+    return init_fail("%s exists, and differs from %s: remove it, or pass it instead", copy,
+                     original);
+}
+
 static bool is_absent_or_equal(const char *copy, const char *original) {
     struct buf a, b;
     buf_init(&a, SIZE_MAX);
     buf_init(&b, SIZE_MAX);
     const bool ok = !path_exists(copy) ||
                     (path_read(copy, &a) && path_read(original, &b) &&
-                     (span_equal(buf_span(&a), buf_span(&b)) ||
-                      init_fail("%s exists, and differs from %s: remove it, or pass it instead",
-                                copy, original)));
+                     (span_equal(buf_span(&a), buf_span(&b)) || fail_as_different(copy, original)));
     buf_release(&a);
     buf_release(&b);
     return ok;
 }
 
-/* The service gets copies, because its user and its sandbox could rarely read the originals. */
+/* Chooses where the server reads a given file. The service gets a copy, because its user and its sandbox could rarely read the
+ * original. */
+static bool plan_file(const struct setup *s, const char *given, const char *copy_name,
+                      char ret[static PATH_MAX]) {
+    if (!s->is_system)
+        return path_make_absolute(given, ret);
+    return path_join(s->directory, copy_name, ret) && is_absent_or_equal(ret, given);
+}
+
 static bool plan_tls(struct init *n) {
     struct setup *s = &n->setup;
-    if (n->tls_cert == NULL)
-        return true;
-    if (!choose_url(n, n->tls_cert, n->tls_key, "8072"))
-        return false;
-    if (!s->is_system)
-        return path_make_absolute(n->tls_cert, s->tls_cert) &&
-               path_make_absolute(n->tls_key, s->tls_key);
-    return path_join(s->directory, "fullchain.pem", s->tls_cert) &&
-           path_join(s->directory, "privkey.pem", s->tls_key) &&
-           is_absent_or_equal(s->tls_cert, n->tls_cert) &&
-           is_absent_or_equal(s->tls_key, n->tls_key);
+    return n->tls_cert == NULL || (choose_url(n, n->tls_cert, n->tls_key, "8072") &&
+                                   plan_file(s, n->tls_cert, "fullchain.pem", s->tls_cert) &&
+                                   plan_file(s, n->tls_key, "privkey.pem", s->tls_key));
 }
 
 static bool has_data(const char *path) {
@@ -207,14 +241,32 @@ static bool has_data(const char *path) {
     return found;
 }
 
-static bool check_token(const char *path) {
+/* Appends the token as the server reads it. `out` may be NULL. */
+static bool read_token(const char *path, struct buf *out) {
     struct buf text;
     struct span token;
     buf_init(&text, SIZE_MAX);
     bool ok = path_read(path, &text);
     const char *error = ok ? setting_token(buf_span(&text), &token) : NULL;
     ok = ok && (error == NULL || init_fail("%s: the token %s", path, error));
+    if (ok && out != NULL)
+        buf_add_span(out, token);
     buf_release(&text);
+    return ok;
+}
+
+static bool plan_given_token(struct init *n) {
+    const struct setup *s = &n->setup;
+    if (!read_token(n->token_file, &n->token))
+        return false;
+    if (!n->needs_token || !path_exists(s->token))
+        return true;
+    struct buf own;
+    buf_init(&own, SIZE_MAX);
+    const bool ok =
+        read_token(s->token, &own) && (span_equal(buf_span(&own), buf_span(&n->token)) ||
+                                       fail_as_different(s->token, n->token_file));
+    buf_release(&own);
     return ok;
 }
 
@@ -224,7 +276,7 @@ static bool plan_new(struct init *n) {
         return init_fail("%s is a data directory: move its files to %s first", s->directory,
                          s->data);
     n->needs_token = true;
-    return (!path_exists(s->token) || check_token(s->token)) && lines_write(s, &n->lines);
+    return (!path_exists(s->token) || read_token(s->token, NULL)) && lines_write(s, &n->lines);
 }
 
 /* Leaves `ret` as it is if the existing file lacks the setting. */
@@ -259,17 +311,38 @@ static bool plan_existing(struct init *n) {
     return lines_write_missing(s, buf_span(&n->existing), &n->lines);
 }
 
+static bool plan_node_settings(struct init *n) {
+    struct setup *s = &n->setup;
+    s->node_host = n->host;
+    return n->kafka_properties == NULL ||
+           plan_file(s, n->kafka_properties, "kafka.properties", s->kafka_properties);
+}
+
+/* The service starts at once. If it came to lead on loopback, the clients of all other nodes would fail. */
+static bool check_reachable(const struct init *n) {
+    return !n->is_new || !n->setup.is_system || n->tls_cert != NULL ||
+           init_fail(
+               "--system --cluster needs --tls-cert: without a certificate, the node would listen only on loopback, where the other nodes cannot reach it");
+}
+
+static bool check_node(struct init *n) {
+    return join_check_installation(&n->setup, n->is_new ? NULL : &n->existing) &&
+           check_reachable(n) && (n->token_file == NULL || plan_given_token(n));
+}
+
 static bool plan(struct init *n) {
     const struct setup *s = &n->setup;
     if (!check_receiver(RECEIVER_PAGER, s->pager) || !check_receiver(RECEIVER_CHAT, s->chat) ||
         !check_heartbeat(s->heartbeat) || !choose_paths(n) || !plan_tls(n))
+        return false;
+    if (s->cluster != NULL && !plan_node_settings(n))
         return false;
     const bool has_config = path_exists(s->config);
     if (has_config && !path_read(s->config, &n->existing))
         return false;
     n->is_new = !has_config || (s->is_system && system_is_default_config(buf_span(&n->existing)) &&
                                 !has_data(s->data));
-    return n->is_new ? plan_new(n) : plan_existing(n);
+    return (n->is_new ? plan_new(n) : plan_existing(n)) && (s->cluster == NULL || check_node(n));
 }
 
 /* -- writing --------------------------------------------------------------------------------- */
@@ -280,16 +353,25 @@ static struct file_access secret_access(const struct init *n) {
                               : FILE_ACCESS(0600);
 }
 
-static bool add_token(struct init *n) {
+static bool generate_token(struct buf *out) {
     uint64_t random[3];
-    char text[3 * 16 + 1];
+    char text[3 * 16];
     if (getrandom(random, sizeof random, 0) != sizeof random)
         return init_fail("cannot generate a token: %s", strerror(errno));
     for (size_t i = 0; i < 3; i++)
         number_put_hex(random[i], 16, text + 16 * i);
-    text[sizeof text - 1] = '\n';
-    return changes_add_file(&n->changes, n->setup.token, span_of(text, sizeof text),
-                            secret_access(n));
+    buf_add_span(out, span_of(text, sizeof text));
+    return true;
+}
+
+static bool add_token(struct init *n) {
+    if (path_exists(n->setup.token))
+        return true;
+    n->is_token_generated = n->token_file == NULL;
+    if (n->is_token_generated && !generate_token(&n->token))
+        return false;
+    buf_add_byte(&n->token, '\n');
+    return changes_put_file(&n->changes, n->setup.token, buf_span(&n->token), secret_access(n));
 }
 
 static bool copy_secret(struct init *n, const char *from, const char *to) {
@@ -347,7 +429,8 @@ static bool write_system_files(struct init *n) {
             (path_set_access(s->directory, access) &&
              (!path_exists(s->token) || path_set_access(s->token, secret_access(n))))) &&
            copy_secret(n, n->tls_cert, s->tls_cert) && copy_secret(n, n->tls_key, s->tls_key) &&
-           add_backup_settings(n) && system_reload();
+           copy_secret(n, n->kafka_properties, s->kafka_properties) && add_backup_settings(n) &&
+           system_reload();
 }
 
 static bool write_files(struct init *n) {
@@ -370,6 +453,17 @@ static void print_empty_data(const struct setup *s) {
             t.text);
 }
 
+static void print_token_note(const struct init *n) {
+    if (n->setup.cluster != NULL && n->is_token_generated)
+        printf(
+            "\nAll nodes need the same token, and %s is a new one. Pass a copy to the other\n"
+            "nodes with --token-file. If the cluster already has a token, put that into this file instead.\n",
+            n->setup.token);
+    if (n->token_file != NULL && !n->needs_token)
+        printf("\n--token-file was not applied: %s has its own setting for the token.\n",
+               n->setup.config);
+}
+
 static int run(struct init *n, const char *program) {
     const struct setup *s = &n->setup;
     if (!plan(n))
@@ -384,11 +478,13 @@ static int run(struct init *n, const char *program) {
         program = path_exists("/usr/bin/nixie") ? "nixie" : n->system.program;
     if (!n->is_new) {
         next_steps_print_existing(s, program, buf_span(&n->existing), buf_span(&n->lines));
+        print_token_note(n);
         print_empty_data(s);
         return 0;
     }
     if (n->existing.n > 0)
         printf("Replaced the package's unedited %s\n", s->config);
+    print_token_note(n);
     if (s->is_system && !system_start())
         return 1;
     next_steps_print_new(s, program);
@@ -410,10 +506,11 @@ static int run_with_arguments(struct init *n, int argc, char **argv) {
 }
 
 int init_main(int argc, char **argv) {
-    struct init n = {.existing.max = SIZE_MAX, .lines.max = SIZE_MAX};
+    struct init n = {.token.max = SIZE_MAX, .existing.max = SIZE_MAX, .lines.max = SIZE_MAX};
     const int status = run_with_arguments(&n, argc, argv);
     for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++)
         free(n.receivers[role]);
+    buf_release(&n.token);
     buf_release(&n.existing);
     buf_release(&n.lines);
     changes_release(&n.changes);

@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-#define LINES_MAX 20
+#define LINES_MAX 32
 #define REPLACED_MAX 2
 
 struct line {
@@ -88,6 +88,33 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
     append(ret, lines);
 }
 
+static void recommend_node(const struct setup *s, struct lines *ret) {
+    const bool has_tls = s->tls_cert[0] != '\0';
+    const struct line lines[] = {
+        {.name = "cluster",
+         .value = s->cluster,
+         .comment = "The Kafka topic that holds the cluster's log."},
+        {.name = "node",
+         .value = s->node,
+         .comment = "This node's name, which is unique in the cluster."},
+        {.name = "node-host",
+         .value = s->node_host,
+         .comment = "The other nodes relay their clients to this host while it leads."},
+        {.name = "kafka-properties",
+         .value = s->kafka_properties,
+         .comment = "How this node logs in to Kafka."},
+        {.name = "status-http",
+         .value = has_tls ? "0.0.0.0:8073" : NULL,
+         .comment = "This node's own health checks and metrics, over HTTPS."},
+        {.name = "amqp",
+         .value = has_tls ? "off" : NULL,
+         .comment =
+             "Other nodes cannot relay to loopback, and any other address would expose passwords."},
+        {0},
+    };
+    append(ret, lines);
+}
+
 static void recommend_alerts(const struct setup *s, struct lines *ret) {
     const struct line lines[] = {
         {.name = "pager",
@@ -118,6 +145,8 @@ static void recommend_alerts(const struct setup *s, struct lines *ret) {
 static struct lines recommend(const struct setup *s) {
     struct lines lines = {0};
     recommend_server(s, &lines);
+    if (s->cluster != NULL)
+        recommend_node(s, &lines);
     recommend_alerts(s, &lines);
     return lines;
 }

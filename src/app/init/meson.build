@@ -1,6 +1,7 @@
 core_sources += files(
   'files.c',
   'init.c',
+  'join.c',
   'lines.c',
   'next_steps.c',
   'system.c',

@@ -73,6 +73,11 @@ void next_steps_print_new(const struct setup *s, const char *program) {
                 choose_ca_file(s));
     else
         COMMAND("export NIXIE_TOKEN_FILE=%", s->token);
+    if (s->cluster != NULL) {
+        puts(
+            "\nThe node serves once it has read the topic, which `nixie cluster init` creates. Check that it has joined:\n");
+        COMMAND("% cluster", program);
+    }
     if (s->pager != NULL || s->chat != NULL) {
         puts("\nProve that the alerts arrive:\n");
         COMMAND("% alerts test", program);
@@ -80,6 +85,9 @@ void next_steps_print_new(const struct setup *s, const char *program) {
     print_first_worker(s, program);
     if (s->url[0] == '\0')
         puts("\nThe server accepts only local clients, because it has no certificate.");
+    if (s->url[0] == '\0' && s->cluster != NULL)
+        puts(
+            "Nodes on other machines cannot reach this one. On one machine, give each node its own http and amqp ports.");
     print_backup_note(s);
     if (s->pager == NULL)
         print_no_pager(s);
@@ -88,11 +96,12 @@ void next_steps_print_new(const struct setup *s, const char *program) {
                s->config);
 }
 
-static void print_if_different(struct span existing, const char *name, const char *given) {
+static void print_if_different(struct span existing, const char *option, const char *name,
+                               const char *given) {
     struct settings_line line;
     if (given != NULL && given[0] != '\0' && lines_find(existing, name, &line) &&
         !span_equal_str(line.value, given))
-        printf("\n--%s was not applied: line %u has another value.\n", name, line.line);
+        printf("\n--%s was not applied: line %u has another value.\n", option, line.line);
 }
 
 void next_steps_print_existing(const struct setup *s, const char *program, struct span existing,
@@ -113,10 +122,14 @@ void next_steps_print_existing(const struct setup *s, const char *program, struc
     if (s->is_system && lines_find(missing, "tls-cert", NULL))
         printf("\nThe backup then needs NIXIE_SERVER=%s in %s/backup.conf.\n", s->url,
                s->directory);
-    print_if_different(existing, "pager", s->pager);
-    print_if_different(existing, "chat", s->chat);
-    print_if_different(existing, "heartbeat", s->heartbeat);
-    print_if_different(existing, "tls-cert", s->tls_cert);
+    print_if_different(existing, "pager", "pager", s->pager);
+    print_if_different(existing, "chat", "chat", s->chat);
+    print_if_different(existing, "heartbeat", "heartbeat", s->heartbeat);
+    print_if_different(existing, "tls-cert", "tls-cert", s->tls_cert);
+    print_if_different(existing, "cluster", "cluster", s->cluster);
+    print_if_different(existing, "node", "node", s->node);
+    print_if_different(existing, "host", "node-host", s->node_host);
+    print_if_different(existing, "kafka-properties", "kafka-properties", s->kafka_properties);
     if (!lines_find(existing, "backup-interval", NULL))
         print_backup_note(s);
     if (s->pager == NULL && !lines_find(existing, "pager", NULL) &&
