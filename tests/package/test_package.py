@@ -67,6 +67,13 @@ def test_install_use_remove_purge(package, machine):
     machine("test ! -e /var/lib/nixie && test ! -e /etc/nixie && ! command -v nixie")
 
 
+def test_installing_starts_no_server(package, booted):
+    """A machine that is to become a cluster node must not serve before `nixie init`."""
+    with open(package, "rb") as content:
+        booted("cat >/nixie.deb; rm -f /usr/sbin/policy-rc.d; apt-get install --yes --no-install-recommends /nixie.deb", stdin=content)
+    assert booted("systemctl is-active nixie || systemctl is-enabled nixie || ls -A /var/lib/nixie").split() == ["inactive", "disabled"]
+
+
 def test_the_unit_is_hardened(package, tmp_path):
     with contents(package) as tar:
         unit = tar.extractfile("./lib/systemd/system/nixie.service").read()
