@@ -1,7 +1,7 @@
 """Runs the commands of docs/operations/high-availability.md under load.
 
-A machine is a directory with its own ports. Paths and addresses in the commands are mapped to it, and the test plays the parts of systemctl
-and apt. Everything else runs in bash as written."""
+A machine is a directory with its own ports. Paths, addresses and receivers in the commands are mapped to it, and the test plays the parts
+of systemctl, apt and `--system`, which test_system_node.py runs for real. Everything else runs in bash as written."""
 import contextlib
 import itertools
 import json
@@ -11,17 +11,35 @@ import re
 import signal
 import subprocess
 import threading
+import time
 
 import pytest
 import requests
 
-from lib import kafka
+from lib import kafka, runbook
+from lib.alert_receiver import Receiver
 from lib.cluster import LONG_ELECTION_TIMEOUT, wait_until
-from lib.server import NIXIE, ROOT, Server, environment
+from lib.recommended import written_settings
+from lib.server import NIXIE, ROOT, Server, StartFailed, environment
 
 PAGE = (ROOT / "docs/operations/high-availability.md").read_text()
 BLOCKS = {section.partition("\n")[0]: re.findall(r"```sh\n(.*?)```", section, re.S) for section in re.split(r"^#+ ", PAGE, flags=re.M)}
 TOKEN = "manual"
+# The procedure of the releases up to 0.10, which users' scripts still follow.
+SETTINGS_BY_HAND = """sudo tee -a /etc/nixie/nixie.conf <<'END'
+cluster = kafka://b1:9092,b2:9092,b3:9092/nixie
+node = NAME
+END
+sudo systemctl start nixie
+"""
+FOUND_BY_HAND = """sudo systemctl stop nixie
+sudo -u nixie nixie cluster init kafka://b1:9092,b2:9092,b3:9092/nixie --data /var/lib/nixie
+""" + SETTINGS_BY_HAND
+JOIN_BY_HAND = """sudo systemctl stop nixie
+sudo -u nixie mkdir /var/lib/nixie/standalone
+sudo find /var/lib/nixie -maxdepth 1 -type f -exec mv -t /var/lib/nixie/standalone {} +
+sudo -u nixie touch /var/lib/nixie/initialized
+""" + SETTINGS_BY_HAND
 
 
 @contextlib.contextmanager
@@ -48,22 +66,34 @@ def bootstrap(kafka_cache):
 
 
 class Machine(Server):
-    """A running single server, as docs/operations/production.md leaves it."""
+    """A machine on which Nixie is not set up yet."""
 
     def __init__(self, site, name, program):
         self.site, self.name, self.root = site, name, site.home / f"{name}{next(site.serials)}"
         self.root.mkdir()
         super().__init__(self.root / "data")
         self.env.update(LONG_ELECTION_TIMEOUT)
-        self.url = f"https://127.0.0.1:{site.ports[name][0]}"
+        self.url, self.conf = f"https://127.0.0.1:{site.ports[name][8072]}", self.root / "nixie.conf"
         (self.root / "nixie").symlink_to(program)
-        (self.root / "nixie.conf").write_text(
-            f"data = {self.data}\nhttp = 127.0.0.1:{site.ports[name][0]}\namqp = off\ntoken = {TOKEN}\n"
-            f"tls-cert = {site.certificate}\ntls-key = {site.home}/key.pem\n")
-        self.start()
+
+    def set_up_for_production(self):
+        """Starts a single server, as docs/operations/production.md does."""
+        (self.root / "token").write_text(self.site.token.read_text())
+        self.run(runbook.blocks("2. Start the service", "docs/operations/production.md")[0].removeprefix("/usr/local/bin/"))
+        return self
+
+    def set_up_by_hand(self):
+        """Starts a single server with settings that every release accepts."""
+        self.conf.write_text(f"data = {self.data}\nhttp = 0.0.0.0:8072\namqp = off\ntoken = {TOKEN}\n"
+                             f"tls-cert = {self.site.certificate}\ntls-key = {self.site.home}/privkey.pem\n")
+        return self.start()
 
     def command(self):
-        return [self.root / "nixie", "serve", "--config", self.root / "nixie.conf"]
+        """Moves the listeners that the file opens to this machine's ports on loopback."""
+        listeners = {"amqp": "127.0.0.1:5672", **written_settings(self.conf)}
+        options = [f"--{name}=127.0.0.1:{self.site.ports[self.name][int(address.partition(':')[2])]}"
+                   for name, address in listeners.items() if name in ("http", "amqp", "amqps", "status-http") and address != "off"]
+        return [self.root / "nixie", "serve", "--config", self.conf, *options]
 
     def install(self):
         (self.root / "nixie").unlink()
@@ -71,20 +101,24 @@ class Machine(Server):
 
     def localize(self, script):
         for name, ports in self.site.ports.items():
-            for documented, port in zip((8072, 8073), ports, strict=True):
+            for documented, port in ports.items():
                 script = script.replace(f"{name}.example.com:{documented}", f"127.0.0.1:{port}")
+        receiver = self.site.receiver.url
         for documented, actual in {"b1:9092,b2:9092,b3:9092/nixie": self.site.topic, "/var/lib/nixie": self.data, "/etc/nixie": self.root,
-                                   "0.0.0.0:8073": f"127.0.0.1:{self.site.ports[self.name][1]}"}.items():
+                                   "pagerduty:KEY": f"json:{receiver}", "https://hooks.slack.com/services/PATH": receiver,
+                                   "https://hc-ping.com/UUID": receiver}.items():
             script = script.replace(documented, str(actual))
+        script = re.sub(r"init --system((?:.*\\\n)*.*\n)", rf"init {self.root}\1systemctl start nixie\n", script)
         return re.sub(r"sudo (-u nixie )?", "", script)
 
-    def follow(self, section):
+    def follow(self, section, without=""):
         """Runs a section's commands, with this machine in the place of the example node b."""
-        system = {"systemctl start nixie": self.start, "systemctl stop nixie": self.stop, "systemctl restart nixie": self.restart,
+        script = "".join(BLOCKS[section]).replace(without, "")
+        return self.run(script if section == "Connect clients" else re.sub(r"\bb\b", self.name, script))
+
+    def run(self, script):
+        system = {"systemctl start nixie": self.start, "systemctl stop nixie": self.stop,
                   "systemctl reload nixie": lambda: self.process.send_signal(signal.SIGHUP), "apt install ./nixie.deb": self.install}
-        script = "".join(BLOCKS[section])
-        if section != "Connect clients":
-            script = re.sub(r"\bb\b", self.name, script)
         exports = self.localize("".join(re.findall(r"export .*\n", BLOCKS["Connect clients"][0])))
         env = environment({"PATH": f"{self.root}:{os.environ['PATH']}", "HOME": str(self.site.home), "no_proxy": "*",
                            "NIXIE_CACERT": self.site.certificate, "CURL_CA_BUNDLE": self.site.certificate})
@@ -93,14 +127,14 @@ class Machine(Server):
             if step.startswith(("systemctl", "apt")):
                 system[step]()
             else:
-                output += bash(exports + step, env=env, cwd=self.root)
+                output += bash(exports + step, env=env, cwd=self.site.home)
         return output
 
     def ask(self, path, body=None):
         """The JSON of a successful reply, else an empty object."""
         with contextlib.suppress(requests.RequestException):
             reply = requests.request("POST" if body else "GET", self.url + path, json=body, timeout=15, verify=self.site.certificate,
-                                     headers={"Authorization": f"Bearer {TOKEN}"})
+                                     headers={"Authorization": f"Bearer {self.site.token.read_text().strip()}"})
             return reply.json() if reply.ok else {}
         return {}
 
@@ -113,15 +147,17 @@ class Site:
     """Three machines, and a producer for each that records which messages were acknowledged."""
 
     def __init__(self, home, bootstrap):
-        self.home, self.topic, self.certificate = home, f"{bootstrap}/{home.name}", str(home / "cert.pem")
-        ports = kafka.free_ports(6)
-        self.ports = {name: ports[i::3] for i, name in enumerate("abc")}
+        self.home, self.topic, self.certificate = home, f"{bootstrap}/{home.name}", str(home / "fullchain.pem")
+        self.ports = {name: dict(zip((8072, 8073, 5671, 5672), kafka.free_ports(4), strict=True)) for name in "abc"}
+        self.token, self.receiver = home / "token", Receiver()
         self.serials, self.machines, self.producers, self.done = itertools.count(), {}, [], threading.Event()
         self.acknowledged = {name: [] for name in "abc"}
         (home / ".config" / "nixie").mkdir(parents=True)
-        (home / ".config" / "nixie" / "token").write_text(TOKEN)
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-out", "cert.pem", "-keyout",
-                        "key.pem", "-addext", "subjectAltName=IP:127.0.0.1"], cwd=home, check=True, capture_output=True)
+        (home / ".config" / "nixie" / "token").symlink_to(self.token)
+        self.token.write_text(TOKEN)
+        names = "subjectAltName=IP:127.0.0.1,DNS:a.example.com,DNS:b.example.com,DNS:c.example.com"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-out", "fullchain.pem", "-keyout",
+                        "privkey.pem", "-addext", names], cwd=home, check=True, capture_output=True)
 
     def new_machine(self, name, program=NIXIE):
         self.machines[name] = Machine(self, name, os.path.abspath(program))
@@ -165,6 +201,7 @@ class Site:
             machine.stop()
         for producer in self.producers:
             producer.join()
+        self.receiver.close()
 
 
 @pytest.fixture
@@ -181,15 +218,22 @@ def differing(machine):
     return {n["name"] for n in machine.read("/cluster")["nodes"] if n["different_settings"]}
 
 
+def assert_nodes_agree(machine):
+    """The doctor finds no differing setting, and no missing listener."""
+    wait_for_all_nodes(machine)
+    time.sleep(3)  # a standby's first reports have no settings
+    assert not re.findall(r"D5[45].*", str(machine.read("/doctor")))
+
+
 def test_from_one_machine_to_a_cluster_and_back(site):
     a, b, c = map(site.new_machine, "abc")
-    site.add_load(a)
+    site.add_load(a.set_up_for_production())
     a.follow("Initialize the topic")
     site.check(a)
     for machine in b, c:
         machine.follow("Add or replace a node")
         site.add_load(machine)
-    wait_for_all_nodes(a)
+    assert_nodes_agree(a)
     assert sorted(json.loads(line)["name"] for line in a.follow("Connect clients").splitlines()) == ["a", "b", "c"]
 
     site.lose(a)
@@ -197,11 +241,12 @@ def test_from_one_machine_to_a_cluster_and_back(site):
     a = site.new_machine("a")
     a.follow("Add or replace a node")
     site.add_load(a)
+    assert_nodes_agree(a)
 
     for machine in b, c, a:
         assert json.loads(machine.follow("Monitoring").splitlines()[-1])["node"] == machine.name
         site.check(a, b, c)
-    metrics = requests.get(f"https://127.0.0.1:{site.ports['a'][1]}/metrics", headers={"Authorization": f"Bearer {TOKEN}"},
+    metrics = requests.get(f"https://127.0.0.1:{site.ports['a'][8073]}/metrics", headers={"Authorization": f"Bearer {TOKEN}"},
                            verify=site.certificate, timeout=30).text
     reference = (ROOT / "docs/reference/metrics.md").read_text()
     assert set(re.findall(r"nixie_node_\w+", metrics)) == set(re.findall(r"nixie_node_\w+", reference))
@@ -218,18 +263,63 @@ def test_from_one_machine_to_a_cluster_and_back(site):
     b.stop()
     c.stop()
     with open(a.root / "nixie.conf", "a") as settings:  # with these, it has every setting of the page's table
-        settings.write("node-host = 127.0.0.1\npreferred-leader = true\nkafka-properties = /nonexistent\n")
+        settings.write("preferred-leader = true\nkafka-properties = /nonexistent\n")
     a.follow("Back to one machine")
     site.check(a)
     assert not a.ask("/cluster")
 
 
+def test_from_an_empty_cluster(site):
+    a, b, c = map(site.new_machine, "abc")
+    a.follow("Start with an empty cluster")
+    assert "All nodes need the same token" in a.follow("Add or replace a node", without="--token-file token")
+    site.token.write_text((a.root / "token").read_text())
+    for machine in b, c:
+        machine.follow("Add or replace a node")
+    site.add_load(a, b, c)
+    assert_nodes_agree(a)
+
+
+def test_adding_a_node_takes_three_commands():
+    assert len("".join(BLOCKS["Add or replace a node"]).replace("\\\n", "").splitlines()) <= 3
+
+
+def test_a_node_accepts_nothing_before_its_topic_exists(site):
+    a = site.new_machine("a")
+    a.run(BLOCKS["Add or replace a node"][0].partition("until")[0])
+    assert not a.ask("/queues/work/messages", {"payload": "x"})
+    assert a.wait(60) == 1 and "there is no topic" in a.stderr()
+    a.follow("Start with an empty cluster")
+    site.add_load(a.start())
+
+
+def test_init_lists_the_lines_that_the_first_node_lacks(site):
+    a = site.new_machine("a").set_up_for_production()
+    a.run(FOUND_BY_HAND.partition("sudo tee")[0])
+    printed = a.run("nixie init /etc/nixie --cluster kafka://b1:9092,b2:9092,b3:9092/nixie --node a --host a.example.com "
+                    "--tls-cert fullchain.pem --tls-key privkey.pem")
+    lines = re.compile(r"^\S+ = .*", re.M)
+    assert lines.findall(printed) == lines.findall(a.localize(BLOCKS["Initialize the topic"][0]))
+    with pytest.raises(StartFailed, match="it belongs to a node of a cluster"):
+        a.start()
+
+
+def test_the_procedure_of_earlier_releases(site):
+    a, b = (site.new_machine(name).set_up_for_production() for name in "ab")
+    site.add_load(a)
+    a.run(FOUND_BY_HAND.replace("NAME", "a"))
+    b.run(JOIN_BY_HAND.replace("NAME", "b"))
+    site.add_load(b)
+    site.lose(a)
+    site.check(b)
+
+
 def test_rolling_upgrade_from_5a42c74(site):
     tree = subprocess.run([ROOT / "scripts" / "released", "5a42c74"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
-    a, b, c = (site.new_machine(name, f"{tree}/build/nixie") for name in "abc")
+    a, b, c = (site.new_machine(name, f"{tree}/build/nixie").set_up_by_hand() for name in "abc")
     assert a.ask("/queues/before/messages", {"payload": "x"})
     for machine in a, b, c:  # without load: a standby of that release needs a pause in the traffic to start relaying
-        machine.follow("Initialize the topic" if machine is a else "Add or replace a node")
+        machine.run((FOUND_BY_HAND if machine is a else JOIN_BY_HAND).replace("NAME", machine.name))
         wait_until(lambda m=machine: m.ask("/queues/before"), "the node serves")
     site.add_load(a, b, c)
     wait_until(lambda: all((m.data / "replica").exists() for m in (a, b, c)), "every node has written its first checkpoint")
