@@ -278,6 +278,9 @@ def test_from_an_empty_cluster(site):
         machine.follow("Add or replace a node")
     site.add_load(a, b, c)
     assert_nodes_agree(a)
+    site.lose(c)
+    site.check(a, b)
+    assert sorted(json.loads(line)["name"] for line in a.follow("Remove a node").splitlines()) == ["a", "b"]
 
 
 def test_adding_a_node_takes_three_commands():

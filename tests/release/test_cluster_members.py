@@ -54,6 +54,18 @@ def test_the_page_for_a_missing_node_stays_open_until_it_is_removed(site):
     assert site.events() == ["trigger", "resolve"]
 
 
+def test_removing_an_old_node_completes_the_upgrade(site):
+    site.nodes["c"].stop()
+    for name in "ab":
+        restart(site, name)
+    site.start("c", program=site.nodes["c"].program)
+    site.nodes["c"].stop()
+    own_alert = {"alerts": [{"kind": "objective", "url": site.chat.url, "share_incidents": True}]}  # needs record format 11
+    assert site.client.put("/queues/orders", own_alert).json["title"] == "upgrade incomplete"
+    assert site.cli("cluster", "remove", "c", "--yes").returncode == 0
+    assert site.client.put("/queues/orders", own_alert).status == 201
+
+
 def test_an_old_leader_keeps_the_members_through_compaction(site, program, tmp_path):
     restart(site, "b")
     site.hand_over("b")
