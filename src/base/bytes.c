@@ -1,6 +1,7 @@
 #include "base/bytes.h"
 
 #include "base/mem.h"
+#include "base/number.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -9,7 +10,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { BUF_FIRST_BYTES = 64, DECIMAL_DIGITS_MAX = 20 };
+enum { BUF_FIRST_BYTES = 64 };
 
 /* -- spans ----------------------------------------------------------------------------------- */
 
@@ -174,13 +175,9 @@ void buf_enlarge(struct buf *b, size_t n) {
 }
 
 void buf_add_u64(struct buf *b, uint64_t v) {
-    char digits[DECIMAL_DIGITS_MAX];
-    size_t start = sizeof digits;
-    do {
-        digits[--start] = (char)('0' + v % 10);
-        v /= 10;
-    } while (v > 0);
-    buf_add(b, digits + start, sizeof digits - start);
+    char digits[NUMBER_DIGITS_MAX];
+    const struct span text = number_decimal(v, digits);
+    buf_add(b, text.p, text.n);
 }
 
 void buf_add_i64(struct buf *b, int64_t v) {

@@ -1,8 +1,8 @@
 #include "base/log_line.h"
 
+#include "base/number.h"
+
 #include <assert.h>
-#include <inttypes.h>
-#include <stdio.h>
 
 enum {
     MESSAGE_MAX = 1900, /* as written, with its escapes */
@@ -51,13 +51,13 @@ static bool is_unseen(uint32_t c) {
 }
 
 static void put_escape(struct out *o, uint32_t c) {
-    char text[ESCAPE_BYTES + 1];
+    char text[ESCAPE_BYTES + 1] = "\\u";
     if (c == '\n')
         put_str(o, "\\n");
     else if (c == '\t')
         put_str(o, "\\t");
     else {
-        (void)snprintf(text, sizeof text, "\\u%04x", (unsigned)c & 0xffff);
+        number_put_hex(c, 4, text + 2);
         put_str(o, text);
     }
 }
@@ -105,10 +105,10 @@ static bool is_word(struct span s) {
 }
 
 static void put_value(struct out *o, const struct log_field *f, bool is_bare) {
-    char number[24];
-    (void)snprintf(number, sizeof number, "%" PRIu64, f->number);
+    char digits[NUMBER_DIGITS_MAX];
+    const struct span number = number_decimal(f->number, digits);
     if (f->text.p == NULL)
-        put_str(o, number);
+        put(o, (const char *)number.p, number.n);
     else if (is_bare && is_word(f->text))
         put(o, (const char *)f->text.p, f->text.n);
     else

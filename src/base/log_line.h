@@ -1,6 +1,6 @@
 /* A line of the server's own log, as bytes. Whatever its texts hold, it is one line of well-formed UTF-8 that
  * tells a terminal nothing, and short enough that a pipe takes it whole. Texts that are too long are cut.
- * Allocates nothing. Any thread. */
+ * Allocates nothing. Any thread, and safe in a signal handler. */
 #pragma once
 
 #include "base/bytes.h"

@@ -2,11 +2,11 @@
 
 #include "base/clock.h"
 #include "base/logging.h"
+#include "base/number.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -23,12 +23,13 @@ void log_format_set(enum log_format format) {
 /* systemd tells where its journal listens, which gives each line a time of its own. */
 static bool is_journal(void) {
     const char *journal = getenv("JOURNAL_STREAM");
+    const char *colon = journal != NULL ? strchr(journal, ':') : NULL;
     struct stat st;
-    char own[48];
-    if (!journal || fstat(STDERR_FILENO, &st) != 0)
-        return false;
-    snprintf(own, sizeof own, "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
-    return strcmp(journal, own) == 0;
+    char digits[NUMBER_DIGITS_MAX];
+    return colon != NULL && fstat(STDERR_FILENO, &st) == 0 &&
+           span_equal(span_of(journal, (size_t)(colon - journal)),
+                      number_decimal(st.st_dev, digits)) &&
+           span_equal(span_str(colon + 1), number_decimal(st.st_ino, digits));
 }
 
 /* Nobody may read the pipe that is written to: the server must not wait for that. */
@@ -76,11 +77,15 @@ void log_output(struct log_line *line) {
     time_format(now, time);
     if (is_json) {
         time[10] = 'T';
-        (void)snprintf(time + TIME_TEXT_SIZE - 1, sizeof ".000Z", ".%03uZ", (unsigned)(now % 1000));
+        char *fraction = memcpy(time + TIME_TEXT_SIZE - 1, ".000Z", sizeof ".000Z");
+        char digits[NUMBER_DIGITS_MAX];
+        const struct span ms = number_decimal((uint64_t)now % 1000, digits);
+        memcpy(fraction + strlen(".000") - ms.n, ms.p, ms.n);
     }
     line->time = is_json || !has_journal ? time : NULL;
     const char *prefix = has_journal ? journal_prefix(line->level) : "";
-    size_t n = (size_t)snprintf(out, sizeof out, "%s", prefix);
+    size_t n = strlen(prefix);
+    memcpy(out, prefix, n);
     n += log_line_write(line, format, out + n);
     if (is_read())
         write_all(out, n);

@@ -35,6 +35,15 @@ void number_put_hex(uint64_t value, size_t digits, char *out) {
         out[--digits] = "0123456789abcdef"[value & 15];
 }
 
+struct span number_decimal(uint64_t value, char out[static NUMBER_DIGITS_MAX]) {
+    size_t start = NUMBER_DIGITS_MAX;
+    do {
+        out[--start] = (char)('0' + value % 10);
+        value /= 10;
+    } while (value > 0);
+    return span_of(out + start, NUMBER_DIGITS_MAX - start);
+}
+
 struct number_text number_grouped(uint64_t value) {
     struct number_text result = {0};
     char digits[sizeof result.text], *out = result.text;

@@ -18,6 +18,11 @@ int64_t number_hex_at(struct span text, size_t at, size_t count);
 /* Writes the last `digits` hexadecimal digits of a number, without a NUL. */
 void number_put_hex(uint64_t value, size_t digits, char *out);
 
+#define NUMBER_DIGITS_MAX 20
+
+/* A number in decimal, at the end of `out`. Unlike snprintf, it is safe in a signal handler. */
+struct span number_decimal(uint64_t value, char out[static NUMBER_DIGITS_MAX]);
+
 /* For sentences: number_grouped(12000).text is "12,000", and is valid until the end of the full expression. */
 struct number_text {
     char text[sizeof "18,446,744,073,709,551,615"];
