@@ -17,6 +17,7 @@
 #include "app/serve_int.h"
 #include "app/staging.h"
 #include "base/clock.h"
+#include "base/commit.h"
 #include "base/limits.h"
 #include "base/notify.h"
 #include "base/time_zone.h"
@@ -637,6 +638,14 @@ static bool run(struct serve *v, bool is_first) {
     return v->is_handing_over && !v->has_failed;
 }
 
+/* It precedes serve_apply_settings, so that no log level suppresses the line. */
+static void log_version(const struct config *c) {
+    const struct log_field fields[] = {{.name = "version", .text = span_str(NIXIE_VERSION)},
+                                       {.name = "commit", .text = span_str(build_commit)}};
+    log_format_set(c->log_format);
+    log_fields(LOG_LEVEL_INFO, "starting nixie", fields, sizeof fields / sizeof *fields);
+}
+
 int serve_main(int argc, char **argv) {
     struct serve v = {.reload = {.argc = argc, .argv = argv, .done = serve_on_reloaded}};
     struct trouble t;
@@ -647,6 +656,7 @@ int serve_main(int argc, char **argv) {
     }
     if (v.config->settings->asks_for_help || v.config->is_check)
         return serve_check(&v);
+    log_version(v.config);
     signal(SIGHUP, SIG_IGN); /* until serve_on_hangup */
     source_budget_prepare_process();
     v.reload.loop = loop_new();

@@ -55,7 +55,8 @@ def test_lines_of_json(serve):
     server.stop()
     lines = [json.loads(line) for line in server.stderr().splitlines()]
     assert all(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line["time"]) for line in lines)
-    assert lines[0]["level"] == "info" and lines[0]["message"].startswith("recovered 0 queues")
+    assert lines[0]["level"] == "info" and lines[0]["message"] == "starting nixie"
+    assert lines[1]["level"] == "info" and lines[1]["message"].startswith("recovered 0 queues")
     line = next(line for line in lines if line["message"] == "request failed")
     assert {k: line[k] for k in ("protocol", "user", "request", "status", "why")} == {
         "protocol": "http", "user": "anonymous", "request": "GET /queues/none", "status": 404, "why": "there is no queue of that name"}
@@ -140,5 +141,5 @@ def test_the_journal_is_told_the_level(tmp_path):
                           env=environment({"JOURNAL_STREAM": f"{st.st_dev}:{st.st_ino}", "NIXIE_SEGMENT_BYTES": "1M", "NIXIE_PAYLOAD_MAX": "100K"}),
                           stderr=log, timeout=20)
     assert done.returncode == 1
-    first, second = (tmp_path / "log").read_text().splitlines()[:2]
+    first, second = (tmp_path / "log").read_text().splitlines()[1:3]  # after the version
     assert first.startswith("INFO recovered") and second.startswith("<3>ERROR cannot listen"), second

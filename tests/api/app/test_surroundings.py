@@ -102,12 +102,12 @@ def test_a_log_that_nobody_reads(tmp_path):
 
 
 def test_lines_have_a_time_unless_the_journal_gives_one(start, tmp_path):
-    assert re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d INFO recovered", start().stderr())
+    assert re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d INFO starting nixie", start().stderr())
     log = open(tmp_path / "log", "wb")
     st = os.fstat(log.fileno())
     done = subprocess.run([NIXIE, "serve", "--http", "192.0.2.1:1", "--amqp", "off", "--token", "t", "--data", tmp_path / "data", *SMALL],
                           env=environment({"JOURNAL_STREAM": f"{st.st_dev}:{st.st_ino}"}), stderr=log, timeout=20)
-    assert done.returncode == 1 and (tmp_path / "log").read_text().startswith("INFO recovered")
+    assert done.returncode == 1 and (tmp_path / "log").read_text().startswith("INFO starting nixie")
 
 
 def test_descriptors_that_run_out_close_the_newest_connection(tmp_path):
