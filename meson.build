@@ -31,7 +31,7 @@ add_project_arguments(
 add_project_arguments('-Wshadow', '-Wconversion', '-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: ['c', 'cpp'])
 if sanitized
-  add_project_arguments('-fno-sanitize-recover=all', '-fno-omit-frame-pointer', language: 'c')
+  add_project_arguments('-fno-sanitize-recover=all', '-fno-omit-frame-pointer', '-DSANITIZED', language: 'c')
 elif get_option('optimization') not in ['0', 'plain']
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
@@ -203,6 +203,7 @@ core_libraries += static_library('nixie_core', warm_sources, kwargs: core_settin
 
 program = executable('nixie', 'src/app/main.c',
   link_with: core_libraries,
+  link_args: ['-Wl,--build-id', '-Wl,--wrap=__assert_fail'], # for the crash report; also in dist/static/link
   install: true,
   kwargs: core_settings)
 
@@ -292,7 +293,7 @@ subdir('bench')
 # For tests/lib/preload.py. They replace functions of libc, so they are built without the project's flags.
 preloads = []
 foreach source : files('tests/crash/fail_fdatasync.c', 'tests/lib/bad_disk.c', 'tests/lib/hung_disk.c', 'tests/lib/slow_disk.c',
-  'tests/lib/hung_resolver.c', 'tests/lib/interrupt_step.c',
+  'tests/lib/hung_resolver.c', 'tests/lib/fault.c', 'tests/lib/interrupt_step.c',
   'tests/lib/cold_disk.c', 'tests/lib/count_inflate.c', 'tests/pubsub/hold_fdatasync.c')
   preloads += custom_target(input: source, output: '@BASENAME@.so', build_by_default: true,
     command: [cc.cmd_array(), '-shared', '-fPIC', '-o', '@OUTPUT@', '@INPUT@', '-ldl'])

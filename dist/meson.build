@@ -1,6 +1,7 @@
 # What comes with the program: settings, and files for systemd, shells, Prometheus and Grafana.
 share = get_option('datadir') / 'nixie'
 install_data('alerts.yml', 'grafana.json', install_dir: share)
+install_data('symbolize', install_dir: share, install_mode: 'rwxr-xr-x')
 install_data('../examples/nixie-work@.service', install_dir: share / 'examples')
 
 prefix = get_option('prefix')

@@ -102,6 +102,8 @@ FOREIGN = {
     "curl/": ("sources/", "cli/", "outbound/", "credentials/http.c"),
     "curses.h": "cli/commands/top.c",
     **dict.fromkeys(("lz4.h", "snappy-c.h", "zstd.h"), "sources/pulsar/entry.c"),
+    "execinfo.h": "base/crash.c",
+    "link.h": "base/loaded_code.c",
     "malloc.h": ("sources/runner/budget.c",),
     "zlib.h": ("base/gzip.c", "sources/pulsar/entry.c"),
     "expat.h": "wire/atom/xml.c",

@@ -1,9 +1,22 @@
 #include "app/serve.h"
+#include "base/crash.h"
 #include "cli/cli.h"
 
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+
+/* The linker's --wrap sends failed assertions here. glibc's message would not be JSON, and would wait for a full pipe. */
+_Noreturn void __real___assert_fail(const char *expression, const char *file, unsigned line,
+                                    const char *function);
+_Noreturn void __wrap___assert_fail(const char *expression, const char *file, unsigned line,
+                                    const char *function);
+
+__attribute__((used)) void __wrap___assert_fail(const char *expression, const char *file,
+                                                unsigned line, const char *function) {
+    crash_fail_assertion(expression, file, line);
+    __real___assert_fail(expression, file, line, function);
+}
 
 /* The number of a closed standard stream would go to the next file that is opened: log lines would be
  * written into a segment. What stands in their place reads as empty and takes nothing. */

@@ -1,6 +1,7 @@
 #include "app/scrubber.h"
 
 #include "app/cluster_repair.h"
+#include "base/crash.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/rng.h"
@@ -93,6 +94,7 @@ static int check(struct scrubber *s) {
 }
 
 static void *run_thread(void *arg) {
+    crash_register_thread("scrub");
     struct scrubber *s = arg;
     struct job *j = &s->job;
     for (;;) {

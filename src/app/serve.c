@@ -18,6 +18,7 @@
 #include "app/staging.h"
 #include "base/clock.h"
 #include "base/commit.h"
+#include "base/crash.h"
 #include "base/limits.h"
 #include "base/notify.h"
 #include "base/time_zone.h"
@@ -649,6 +650,7 @@ static void log_version(const struct config *c) {
 int serve_main(int argc, char **argv) {
     struct serve v = {.reload = {.argc = argc, .argv = argv, .done = serve_on_reloaded}};
     struct trouble t;
+    crash_install();
     v.config = config_read(&v.fronts, argc, argv, &t);
     if (v.config == NULL) {
         fprintf(stderr, "nixie serve: %s\n", t.text);

@@ -17,6 +17,7 @@ hot_sources += files(
 )
 
 core_sources += files(
+  'crash.c',
   'duration.c',
   'encoding.c',
   'err.c',
@@ -27,6 +28,7 @@ core_sources += files(
   'hmac.c',
   'json_edit.c',
   'json_merge.c',
+  'loaded_code.c',
   'log_line.c',
   'log_output.c',
   'logging.c',

@@ -3,6 +3,7 @@
 #include "credentials/kafka.h"
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -279,6 +280,25 @@ static bool use_oauthbearer(rd_kafka_conf_t *conf, char error[static CREDENTIAL_
            RD_KAFKA_CONF_OK;
 }
 
+/* librdkafka names its threads, and blocks all their signals. */
+static rd_kafka_resp_err_t on_thread_start(rd_kafka_t *client, rd_kafka_thread_type_t type,
+                                           const char *name, void *opaque) {
+    (void)client;
+    (void)type;
+    (void)name;
+    (void)opaque;
+    crash_register_thread(NULL);
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+static rd_kafka_resp_err_t on_new_client(rd_kafka_t *client, const rd_kafka_conf_t *conf,
+                                         void *opaque, char *error, size_t error_size) {
+    (void)conf;
+    (void)error;
+    (void)error_size;
+    return rd_kafka_interceptor_add_on_thread_start(client, "nixie", on_thread_start, opaque);
+}
+
 rd_kafka_t *kafka_auth_new(rd_kafka_type_t type, rd_kafka_conf_t *conf,
                            struct credential_provider *provider, void *owner,
                            char error[static CREDENTIAL_ERROR_MAX]) {
@@ -290,6 +310,7 @@ rd_kafka_t *kafka_auth_new(rd_kafka_type_t type, rd_kafka_conf_t *conf,
     pthread_mutex_init(&a->mutex, NULL);
     rd_kafka_conf_set_opaque(conf, a);
     rd_kafka_conf_set_log_cb(conf, on_log);
+    (void)rd_kafka_conf_interceptor_add_on_new(conf, "nixie", on_new_client, NULL);
     if (provider == NULL || use_oauthbearer(conf, error))
         a->client = rd_kafka_new(type, conf, error, CREDENTIAL_ERROR_MAX);
     if (a->client == NULL) {

@@ -4,6 +4,7 @@
 #include "credentials/provider.h"
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/monotonic_cond.h"
@@ -172,6 +173,7 @@ static void *thread_main(void *provider) {
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
+    crash_register_thread("credentials");
     pthread_mutex_lock(&p->mutex);
     while (!atomic_load(&p->is_stopping) && p->attempt_at != TIME_NEVER) {
         const int64_t wait_ms = p->attempt_at - clock_awake_ms();

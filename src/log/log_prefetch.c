@@ -5,6 +5,7 @@
  * F3 A reader opens the segment itself and discards the bytes, so compaction need not wait for it. */
 #include "log/log_prefetch.h"
 
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/time_budget.h"
 #include "log/log_cache.h"
@@ -93,6 +94,7 @@ static bool wait_for_work(struct prefetcher *p) {
 }
 
 static void *run_reader(void *arg) {
+    crash_register_thread("prefetch");
     struct log *log = arg;
     while (wait_for_work(log->prefetcher))
         (void)log_prefetch_run(log);

@@ -1,5 +1,6 @@
 #include "log/log_thread.h"
 
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/monotonic_cond.h"
 #include "log/known_end.h"
@@ -61,6 +62,7 @@ static bool lacks_descriptor(enum err e, int error) {
 }
 
 static void *run(void *arg) {
+    crash_register_thread("log");
     struct log_thread *t = arg;
     unsigned retries = 0;
     pthread_mutex_lock(&t->mutex);

@@ -4,6 +4,7 @@
 #include "net/loop.h"
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/mem.h"
 #include "net/loop_internal.h"
 
@@ -249,6 +250,7 @@ void loop_timer_close(struct loop_timer *t) {
 /* -- aside ----------------------------------------------------------------------------------- */
 
 static void on_aside(uv_work_t *request) {
+    crash_register_thread("background");
     struct loop_aside *a = request->data;
     a->work(a);
 }

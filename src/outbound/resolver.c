@@ -1,5 +1,6 @@
 #include "outbound/resolver.h"
 
+#include "base/crash.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -51,6 +52,7 @@ static void entry_unref(struct resolver_entry *e) {
 }
 
 static void *run_lookup(void *arg) {
+    crash_register_thread("resolver");
     struct resolver_entry *e = arg;
     int event_fd = e->event_fd;
     e->lookup(e->host, &e->addresses);

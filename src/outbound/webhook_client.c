@@ -5,6 +5,7 @@
 #include "outbound/webhook_client.h"
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/redact.h"
@@ -160,6 +161,7 @@ static void exchange_calls(struct webhook_client *c, struct connection_pool *poo
 }
 
 static void *run(void *arg) {
+    crash_register_thread("webhooks");
     struct webhook_client *c = arg;
     struct resolver resolver = {.lookup = resolver_system_lookup, .event_fd = c->event_fd};
     struct connection_pool pool = {

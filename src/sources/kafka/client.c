@@ -1,6 +1,7 @@
 #include "sources/kafka/client.h"
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/number.h"
@@ -228,6 +229,7 @@ bool kafka_client_open(struct kafka_client *client, struct source_context *conte
 }
 
 static void *destroy_handle(void *rk) {
+    crash_register_thread("kafka-close");
     kafka_auth_destroy(rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
     return NULL;
 }

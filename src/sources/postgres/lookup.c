@@ -1,5 +1,6 @@
 #include "sources/postgres/lookup.h"
 
+#include "base/crash.h"
 #include "base/mem.h"
 
 #include <netdb.h>
@@ -26,6 +27,7 @@ static void lookup_drop(struct lookup *l) {
 }
 
 static void *lookup_main(void *argument) {
+    crash_register_thread("resolver");
     struct lookup *l = argument;
     struct host_addresses *found = &l->found;
     struct addrinfo *list = NULL;

@@ -1,5 +1,6 @@
 #include "sources/runner/session.h"
 
+#include "base/crash.h"
 #include "base/logging.h"
 #include "engine/sources.h"
 #include "net/loop.h"
@@ -25,6 +26,7 @@ static void *thread_main(void *argument) {
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
+    crash_register_thread("source");
     s->is_ok = s->run(s);
     atomic_store(&s->has_returned, true);
     loop_wake(s->service->loop);
