@@ -32,6 +32,21 @@ static void on_idle(uv_idle_t *handle) {
     uv_idle_stop(handle);
 }
 
+/* A clock that stands still while the loop waits for events. */
+static int64_t busy_clock_us(struct loop *l, int64_t now_us) {
+    return now_us - (int64_t)(uv_metrics_idle_time(&l->uv) / 1000) - l->waited_us;
+}
+
+static void measure_iteration(struct loop *l) {
+    const int64_t now_us = clock_monotonic_us(), busy_us = busy_clock_us(l, now_us);
+    recent_max_add(&l->longest_iteration_us, now_us, busy_us - l->busy_us);
+    l->busy_us = busy_us;
+}
+
+int64_t loop_longest_iteration_us(const struct loop *l) {
+    return recent_max_get(l->longest_iteration_us, clock_monotonic_us());
+}
+
 static void on_prepare(uv_prepare_t *handle) {
     struct loop *l = handle->data;
     if (l->ready != NULL)
@@ -45,6 +60,7 @@ static void on_prepare(uv_prepare_t *handle) {
         l->again = false;
         uv_idle_start(&l->idle, on_idle);
     }
+    measure_iteration(l);
 }
 
 static void on_woken(uv_poll_t *handle, int status, int events) {
@@ -79,6 +95,8 @@ struct loop *loop_new(void) {
 
     /* These fail only for want of descriptors or memory at start. */
     int failed = uv_loop_init(&l->uv);
+    assert(failed == 0);
+    failed = uv_loop_configure(&l->uv, UV_METRICS_IDLE_TIME);
     assert(failed == 0);
     failed = uv_prepare_init(&l->uv, &l->turn);
     assert(failed == 0);
@@ -141,6 +159,7 @@ void loop_free(struct loop *l) {
 }
 
 void loop_run(struct loop *l) {
+    l->busy_us = busy_clock_us(l, clock_monotonic_us());
     uv_run(&l->uv, UV_RUN_DEFAULT);
 }
 
@@ -177,12 +196,14 @@ void loop_wake(struct loop *l) {
     (void)eventfd_write(l->wake_fd, 1);
 }
 
-static void wait_for(const struct loop *l, int fd, int64_t us) {
+static void wait_for(struct loop *l, int fd, int64_t us) {
     if (l->time_share.waiting_count > 0)
         return;
     struct pollfd readable = {.fd = fd, .events = POLLIN};
     const struct timespec most = {.tv_nsec = us * 1000};
+    const int64_t begin_us = clock_monotonic_us();
     (void)ppoll(&readable, 1, &most, NULL);
+    l->waited_us += clock_monotonic_us() - begin_us;
 }
 
 void loop_nap(struct loop *l, int64_t us) {

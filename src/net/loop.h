@@ -60,5 +60,8 @@ void loop_aside(struct loop *l, struct loop_aside *a);
 /* Outside loop_run: removes all hooks, and runs until all such work is done. */
 void loop_finish_asides(struct loop *l);
 
+/* The longest iteration that ended in the last one to two minutes, without the time in which it waited for events. */
+int64_t loop_longest_iteration_us(const struct loop *l);
+
 /* Milliseconds of this turn, on the same clock: cached, costs nothing. */
 int64_t loop_now(const struct loop *l);

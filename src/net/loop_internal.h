@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/recent_max.h"
 #include "net/loop.h"
 #include "net/refusals.h"
 #include "net/reply_budget.h"
@@ -42,6 +43,10 @@ struct loop {
     struct conn *ready;
     unsigned ends; /* of connections, in this turn */
     struct time_share time_share;
+
+    int64_t waited_us; /* in loop_nap and loop_wait, in total */
+    int64_t busy_us;   /* the busy clock when the last iteration ended */
+    struct recent_max longest_iteration_us;
 
     struct reply_budget replies[REPLY_CLASSES];
     LIST_HEAD(conn_list, conn) probes; /* probe_reserve.c */

@@ -1,6 +1,8 @@
 /* The loop by itself: turns, wakes, timers, signals. */
 #include "check.h"
 
+#include "base/clock.h"
+#include "base/recent_max.h"
 #include "net/loop.h"
 
 #include <pthread.h>
@@ -8,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <unistd.h>
 
 struct turns {
     struct loop *loop;
@@ -147,11 +150,54 @@ static void long_work_is_done_aside(void) {
     CHECK(chores[0].worked == 2 && chores[0].done == 2);
 }
 
+enum { STALL_US = 20000, NAP_US = 30000, TIMER_MS = 200 };
+
+static void stall_and_stop(struct loop_timer *timer) {
+    struct turns *t = (struct turns *)((char *)timer - offsetof(struct turns, timer));
+    usleep(STALL_US);
+    loop_stop(t->loop);
+}
+
+static void nap(void *ctx) {
+    struct turns *t = ctx;
+    loop_nap(t->loop, NAP_US);
+    if (t->turns++ == 0)
+        loop_timer_start(&t->timer, TIMER_MS);
+}
+
+/* Both bounds hold on a machine of any speed. The last iteration has a wait for the timer, the stall and a nap. */
+static void an_iteration_counts_work_but_not_waiting(void) {
+    struct turns t = {.loop = loop_new()};
+    loop_timer_init(t.loop, &t.timer, stall_and_stop);
+    loop_on_turn(t.loop, nap, &t);
+    const int64_t begin_us = clock_monotonic_us();
+    loop_run(t.loop);
+    const int64_t elapsed_us = clock_monotonic_us() - begin_us;
+    CHECK(loop_longest_iteration_us(t.loop) >= STALL_US);
+    CHECK(loop_longest_iteration_us(t.loop) <= elapsed_us - t.turns * NAP_US);
+    loop_timer_close(&t.timer);
+    loop_free(t.loop);
+}
+
+static void a_peak_stays_for_one_to_two_minutes(void) {
+    const int64_t minute = RECENT_MAX_PERIOD_US;
+    struct recent_max m = {0};
+    recent_max_add(&m, 6 * minute - 1, 900);
+    recent_max_add(&m, 6 * minute - 1, 5);
+    CHECK_EQ(recent_max_get(m, 6 * minute - 1), 900);
+    recent_max_add(&m, 6 * minute, 7);
+    CHECK_EQ(recent_max_get(m, 7 * minute - 1), 900);
+    CHECK_EQ(recent_max_get(m, 7 * minute), 7);
+    CHECK_EQ(recent_max_get(m, 8 * minute), 0);
+}
+
 int main(void) {
     RUN(a_turn_may_ask_for_another);
     RUN(timers_and_signals);
     RUN(another_thread_may_wake_it);
     RUN(the_turn_comes_after_timers);
     RUN(long_work_is_done_aside);
+    RUN(an_iteration_counts_work_but_not_waiting);
+    RUN(a_peak_stays_for_one_to_two_minutes);
     return check_done();
 }

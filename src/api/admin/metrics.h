@@ -35,6 +35,13 @@ static inline void add_seconds(struct buf *out, uint64_t us) {
     buf_printf(out, "%llu.%06u", (unsigned long long)(us / 1000000), (unsigned)(us % 1000000));
 }
 
+static inline void put_seconds(struct buf *out, const char *name, const char *help, uint64_t us) {
+    put_head(out, name, "gauge", help);
+    buf_printf(out, "%s ", name);
+    add_seconds(out, us);
+    buf_add_byte(out, '\n');
+}
+
 static inline void add_escaped(struct buf *out, struct span text) {
     for (size_t i = 0; i < text.n; i++) {
         if (text.p[i] == '\n') {

@@ -12,6 +12,7 @@
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "log/log_damage.h"
+#include "net/loop.h"
 #include "service/cluster.h"
 #include "service/consumers/auto_acks.h"
 
@@ -231,6 +232,10 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
             (uint64_t)(c->api->started_at / 1000));
     put_one(out, "nixie_resident_memory_bytes", "gauge", "Memory used by the process.",
             resident_bytes());
+    put_seconds(
+        out, "nixie_loop_longest_iteration_seconds",
+        "Longest busy time of one event loop iteration in the last one to two minutes. All clients wait for it.",
+        (uint64_t)loop_longest_iteration_us(c->service->loop));
     put_one(out, "nixie_tls_certificate_expiry_timestamp_seconds", "gauge",
             "When the TLS certificate expires, since the epoch; 0 without TLS.",
             (uint64_t)(c->service->certificate.expires_at / 1000));
