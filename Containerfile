@@ -11,6 +11,8 @@ RUN make deb
 
 FROM debian:13-slim
 COPY --from=build /nixie/build-deb/nixie.deb /tmp/
+# Only this build has the symbols for the crash reports of its program.
+COPY --from=build /nixie/build-deb/nixie-dbgsym.deb /usr/share/nixie/
 # The package closes /etc/nixie to other users, but a container may run under any user id, with its secrets mounted there.
 # Such a user is in group 0, which may therefore write to a new volume.
 RUN apt-get update \

@@ -23,7 +23,7 @@
 #   make fuzz      every fuzz target for FUZZ_SECONDS (60) each, keeping what it finds in build-fuzz/corpus
 #   make asan      build-asan/nixie with AddressSanitizer and UBSan; make tsan: build-tsan/nixie with ThreadSanitizer
 #   make format    clang-format over the tree
-#   make deb       Debian's package of it: build-deb/nixie.deb
+#   make deb       Debian's package of it: build-deb/nixie.deb, and its symbols in nixie-dbgsym.deb
 #   make dist      all files of a release, in build-dist/
 #   make install   the package's files by hand, below PREFIX (/usr/local); DESTDIR goes before it
 #   make uninstall takes them away again

@@ -15,7 +15,7 @@ from lib.client import Client
 from lib.collector import certificate
 from lib.machine import output
 from lib.outbox import Database, write_secrets
-from lib.release_files import DEB, TOOLS, UID, assert_knows_zone
+from lib.release_files import DBGSYM, DEB, TOOLS, UID, assert_knows_zone
 from lib.server import ROOT
 from lib.webhooks import eventually
 
@@ -52,6 +52,7 @@ def engine(tmp_path_factory):
     folder = tmp_path_factory.mktemp("oci")
     storage = ["--root", folder / "storage", "--runroot", folder / "run", "--storage-driver=vfs"]
     output("install", "-D", DEB, folder / "build/nixie/build-deb/nixie.deb")
+    output("install", DBGSYM, folder / "build/nixie/build-deb/nixie-dbgsym.deb")
     for args in (["from", "--name=base", "scratch"], ["add", "base", TOOLS / "dist/base", "/"], ["commit", "--rm", "base", "debian:13-slim"],
                  ["build", "--pull-never", "--build-context", f"build={folder}/build", "--tag=nixie", ROOT]):
         output("buildah", *storage, *args, env={**os.environ, "BUILDAH_ISOLATION": "chroot", "BUILDAH_FORMAT": "docker"}, timeout=900)
@@ -93,6 +94,12 @@ def test_the_health_check_fails_while_the_server_hangs(podman):
     assert not podman.is_healthy()
     podman("kill", "--signal=CONT", "server")
     eventually(podman.is_healthy)
+
+
+def test_the_image_has_its_symbols(podman, tmp_path):
+    podman.serve()
+    podman("cp", "server:/usr/share/nixie/nixie-dbgsym.deb", tmp_path)
+    output("cmp", tmp_path / "nixie-dbgsym.deb", DBGSYM)
 
 
 def test_time_zones(podman):

@@ -15,6 +15,7 @@ DIST = ROOT / "build-dist"
 TOOLS = CACHE / "nixie"  # from scripts/setup release
 VERSION = output(ROOT / "scripts/version").strip()
 DEB = DIST / f"nixie_{VERSION}_amd64.deb"
+DBGSYM = DIST / f"nixie-dbgsym_{VERSION}_amd64.deb"
 ARCHITECTURES = ["x86_64", "aarch64"]
 UID = 54321  # has no passwd entry
 
