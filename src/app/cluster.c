@@ -436,6 +436,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
         .not_ready = why_not_ready(c),
         .behind_bytes = n->report.position > end ? 0 : end - n->report.position,
         .foreign_records = n->foreign_records,
+        .longest_iteration_us = loop_longest_iteration_us(c->service->loop),
         .scrub = c->service->scrub,
         .certificate = c->service->certificate,
         .connections = fronts_connections(c->fronts),

@@ -639,11 +639,11 @@ static bool run(struct serve *v, bool is_first) {
     return v->is_handing_over && !v->has_failed;
 }
 
-/* It precedes serve_apply_settings, so that no log level suppresses the line. */
 static void log_version(const struct config *c) {
     const struct log_field fields[] = {{.name = "version", .text = span_str(NIXIE_VERSION)},
                                        {.name = "commit", .text = span_str(build_commit)}};
     log_format_set(c->log_format);
+    log_level_set(c->log_level);
     log_fields(LOG_LEVEL_INFO, "starting nixie", fields, sizeof fields / sizeof *fields);
 }
 

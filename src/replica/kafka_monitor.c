@@ -1,5 +1,6 @@
 #include "replica/kafka_monitor.h"
 
+#include "base/crash.h"
 #include "base/mem.h"
 #include "replica/kafka_topic.h"
 
@@ -45,6 +46,7 @@ static int inspect(struct kafka_monitor *m) {
 }
 
 static void *run(void *arg) {
+    crash_register_thread("topic-monitor");
     struct kafka_monitor *m = arg;
     struct timespec due;
     do {

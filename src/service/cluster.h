@@ -58,6 +58,7 @@ struct cluster_view {
     bool is_disconnected;  /* its records do not come back from Kafka */
     const char *not_ready; /* completes "node NAME ..."; NULL: it is ready */
     uint64_t behind_bytes, foreign_records;
+    int64_t longest_iteration_us; /* of its event loop, recently */
     struct scrub_status scrub;
     struct certificate_status certificate;
     unsigned connections, error_count;

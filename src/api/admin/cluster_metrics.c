@@ -46,10 +46,8 @@ static uint64_t node_has_aside_log(const struct cluster_node *n) {
 
 static void put_confirmed_age(struct buf *out, const struct cluster_view *v, const char *name,
                               const char *help) {
-    put_head(out, name, "gauge", help);
-    buf_printf(out, "%s ", name);
-    add_seconds(out, v->confirmed_ms_ago > 0 ? (uint64_t)v->confirmed_ms_ago * 1000 : 0);
-    buf_add_byte(out, '\n');
+    put_seconds(out, name, help,
+                v->confirmed_ms_ago > 0 ? (uint64_t)v->confirmed_ms_ago * 1000 : 0);
 }
 
 static void put_error_totals(struct buf *out, const struct cluster_view *v, const char *name,
@@ -114,6 +112,9 @@ void cluster_metrics_put_node(const struct cluster_view *v, struct buf *out) {
             "Log data read from Kafka that is not on disk yet.", v->behind_bytes);
     put_one(out, "nixie_node_connections", "gauge", "Client connections, served or relayed.",
             v->connections);
+    put_seconds(out, "nixie_node_loop_longest_iteration_seconds",
+                "Longest busy time of one event loop iteration in the last one to two minutes.",
+                (uint64_t)v->longest_iteration_us);
     scrub_metrics_put_node(v, out);
     put_confirmed_age(out, v, "nixie_node_confirmed_age_seconds",
                       "Age of the newest confirmation by Kafka.");

@@ -9,7 +9,6 @@
 #include "api/view.h"
 #include "base/mem.h"
 #include "http/origin.h"
-#include "net/loop.h"
 
 #include <stdlib.h>
 
@@ -49,12 +48,6 @@ static void get_metrics(const struct cluster_view *v, struct reply *reply) {
     reply->content_type = METRICS_TYPE;
     cluster_metrics_put_node(v, reply->body);
     cluster_credential_metrics_put(reply->body);
-}
-
-static void put_loop_metric(const struct loop *loop, struct buf *out) {
-    put_seconds(out, "nixie_node_loop_longest_iteration_seconds",
-                "Longest busy time of one event loop iteration in the last one to two minutes.",
-                (uint64_t)loop_longest_iteration_us(loop));
 }
 
 static void get_cluster(const struct cluster_view *v, struct reply *reply) {
@@ -111,8 +104,6 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
         struct cluster_view view;
         s->service->cluster->look(s->service, &view);
         e->get(&view, reply);
-        if (e->get == get_metrics)
-            put_loop_metric(s->service->loop, reply->body);
     }
     return OUTCOME_REPLY;
 }

@@ -11,11 +11,15 @@ def expected():
     return f" INFO starting nixie version={build['version']} commit={build['commit']}"
 
 
-@pytest.mark.parametrize("level", ["error", "info"])
-def test_at_any_log_level(tmp_path, level):
-    with Server(tmp_path / "data", "--log-level", level) as server:
+def test_it_is_not_on_standard_output(tmp_path):
+    with Server(tmp_path / "data") as server:
         assert server.stderr().splitlines()[0].endswith(expected())
         assert server.stdout.startswith(b"listening http ")
+
+
+def test_a_log_of_only_errors_stays_empty(tmp_path):
+    with Server(tmp_path / "data", "--log-level", "error") as server:
+        assert server.stderr() == ""
 
 
 @pytest.mark.parametrize("flags", [[], ["--cluster", "kafka://127.0.0.1:1/topic", "--node", "a"]], ids=["single", "cluster"])
