@@ -1,7 +1,6 @@
 #include "replica/members.h"
 
 #include "base/json_member.h"
-#include "base/logging.h"
 #include "engine/cluster_members.h"
 #include "replica/replica.h"
 

@@ -46,7 +46,7 @@ def provoke(server, trigger):
 
 @pytest.mark.parametrize("name", ["SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT"])
 def test_the_report_has_the_build_and_the_stack_and_nothing_else(serve, tmp_path, name):
-    server = serve()
+    server = serve("--log-level", "error")
     Client(server).queue("orders").enqueue("a secret payload")
     log = crash(server, signal.Signals[name])
     build = json.loads(run("version", "--json").stdout)
