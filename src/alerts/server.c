@@ -247,7 +247,8 @@ static void restore_failing_receivers(struct server_alerts *s, const struct json
 static void restore_missing_nodes(struct server_alerts *s) {
     for (const struct problem *p = s->problems; p < s->problems + s->count; p++) {
         if (p->kind == PROBLEM_NODE && s->service->cluster != NULL)
-            s->service->cluster->inherit_member(s->service, span_str(p->subject));
+            s->service->cluster->inherit_member(s->service, span_str(p->subject),
+                                                service_now(s->service) - p->since);
     }
 }
 

@@ -397,7 +397,7 @@ static void describe_member(const struct cluster *c, const struct cluster_member
     *ret = (struct cluster_node){
         .leads = leads,
         .is_away = m->is_away,
-        .behind_bytes = leads || m->position > end ? 0 : end - m->position,
+        .behind_bytes = leads || m->position == 0 || m->position > end ? 0 : end - m->position,
         .heard_ms_ago = m->heard_ms_ago,
         .doors = "",
         .error = "",

@@ -36,9 +36,9 @@ static enum err remove_member(struct service *s, struct span name, const struct 
     return members_remove(cluster_replica(v->cluster), service_now(s), name, act);
 }
 
-static void inherit_member(struct service *s, struct span name) {
+static void inherit_member(struct service *s, struct span name, int64_t missing_ms) {
     struct serve *v = (struct serve *)(void *)s;
-    members_inherit(cluster_replica(v->cluster), name);
+    members_inherit(cluster_replica(v->cluster), name, missing_ms);
 }
 
 const struct cluster_calls serve_cluster_calls = {.look = look_at_cluster,

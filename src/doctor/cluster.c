@@ -46,7 +46,9 @@ void doctor_check_cluster(const struct doctor_node *nodes, size_t count, doctor_
         buf_printf(&c.fact, "the cluster has %zu of %d nodes: while one is upgraded, %s", count,
                    CLUSTER_NODES_LEAST,
                    count < 2 ? "the service is unavailable" : "failover is not possible");
-        buf_add_str(&c.fix, "nixie serve --cluster URL --node NAME on another machine");
+        buf_add_str(
+            &c.fix,
+            "add a node on another machine with nixie init --cluster; see docs/operations/high-availability.md");
         tell(&c, "D28", SEVERITY_WARN);
     }
     check_release(&c);

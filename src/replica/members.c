@@ -9,6 +9,10 @@
 
 #define CLUSTER_ID_SIZE (2 * LOG_ID_BYTES + 1)
 
+static int64_t now_ms(const struct node *n) {
+    return n->clock_ms(n->clock_ctx);
+}
+
 /* -- the stored list (FORMAT.md#members) ----------------------------------------------------- */
 
 static void format_cluster_id(const struct replica *r, char ret[static CLUSTER_ID_SIZE]) {
@@ -93,8 +97,7 @@ static struct cluster_member *add_member(const struct node *n, struct members *m
         for (struct cluster_member *other = m; other < members->items + NODES_MAX; other++)
             m = other->heard_ms_ago > m->heard_ms_ago ? other : m;
     }
-    *m = (struct cluster_member){.is_away = true,
-                                 .heard_ms_ago = n->clock_ms(n->clock_ctx) - n->started_ms};
+    *m = (struct cluster_member){.is_away = true, .heard_ms_ago = now_ms(n) - n->started_ms};
     span_copy_utf8(name, sizeof m->name, m->name);
     return m;
 }
@@ -104,7 +107,7 @@ static void apply_report(const struct node *n, const struct node_peer *p,
     snprintf(m->version, sizeof m->version, "%s", p->report.version);
     m->position = p->report.position;
     m->is_away = node_is_away(n, p);
-    m->heard_ms_ago = n->clock_ms(n->clock_ctx) - p->heard_ms;
+    m->heard_ms_ago = now_ms(n) - p->heard_ms;
     m->peer = p;
 }
 
@@ -146,8 +149,9 @@ static void collect(const struct replica *r, const struct json *list, struct mem
             apply_report(n, p, add_member(n, ret, name));
     }
     for (size_t i = 0; list == NULL && i < r->inherited_count && ret->count < NODES_MAX; i++) {
-        if (members_find(ret, span_str(r->inherited[i])) == NULL)
-            (void)add_member(n, ret, span_str(r->inherited[i]));
+        const struct inherited_member *m = &r->inherited[i];
+        if (members_find(ret, span_str(m->name)) == NULL)
+            add_member(n, ret, span_str(m->name))->heard_ms_ago = now_ms(n) - m->heard_ms;
     }
 }
 
@@ -157,9 +161,12 @@ void members_get(const struct replica *r, struct members *ret) {
     json_free(list);
 }
 
-void members_inherit(struct replica *r, struct span name) {
-    if (r->inherited_count < NODES_MAX)
-        span_copy_utf8(name, sizeof r->inherited[0], r->inherited[r->inherited_count++]);
+void members_inherit(struct replica *r, struct span name, int64_t missing_ms) {
+    if (engine_members(r->engine).n > 0 || r->inherited_count == NODES_MAX)
+        return;
+    struct inherited_member *m = &r->inherited[r->inherited_count++];
+    span_copy_utf8(name, sizeof m->name, m->name);
+    m->heard_ms = now_ms(&r->node) - MAX(missing_ms, 0) - NODE_AWAY_MS;
 }
 
 /* -- changes --------------------------------------------------------------------------------- */
@@ -185,12 +192,12 @@ static void store_if_changed(struct replica *r) {
 
 void members_turn(struct replica *r) {
     struct node *n = &r->node;
-    const int64_t now_ms = n->clock_ms(n->clock_ctx);
-    const bool is_due = n->has_new_peer || now_ms >= r->members_due_ms;
+    const int64_t now = now_ms(n);
+    const bool is_due = n->has_new_peer || now >= r->members_due_ms;
     if (!is_due || !node_may_answer(n)) /* without Kafka, every member looks absent */
         return;
     n->has_new_peer = false;
-    r->members_due_ms = now_ms + NODE_REPORT_MS;
+    r->members_due_ms = now + NODE_REPORT_MS;
     store_if_changed(r);
 }
 

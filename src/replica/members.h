@@ -17,7 +17,7 @@ struct replica;
 struct cluster_member {
     char name[NODE_NAME_MAX + 1];
     char version[REPORT_VERSION_BYTES];
-    uint64_t position; /* the end of the log on its disk, as last reported */
+    uint64_t position; /* the end of the log on its disk, as last reported; 0 if unknown */
     bool is_away;
     int64_t heard_ms_ago;         /* a lower bound if the time of its last report is unknown */
     const struct node_peer *peer; /* NULL if this process has read no report of it */
@@ -32,8 +32,8 @@ struct members {
 void members_get(const struct replica *r, struct members *ret);
 struct cluster_member *members_find(struct members *members, struct span name); /* or NULL */
 
-/* Adds a node that an earlier release has reported as missing. It has no effect once the log has a list. */
-void members_inherit(struct replica *r, struct span name);
+/* Adds a node that an earlier release found missing `missing_ms` ago. It has no effect if the log has a list, even of another cluster. */
+void members_inherit(struct replica *r, struct span name, int64_t missing_ms);
 
 /* In each turn of a leader: stores the list if a member has joined, become absent, returned or changed its version. */
 void members_turn(struct replica *r);

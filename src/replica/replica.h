@@ -25,6 +25,12 @@ enum replica_mode {
     REPLICA_FULL,     /* skipped: the disk has no room, or is hung */
 };
 
+/* See members_inherit. */
+struct inherited_member {
+    char name[NODE_NAME_MAX + 1];
+    int64_t heard_ms; /* on the node's clock */
+};
+
 struct replica {
     struct node node; /* the owner sets its carrier, clocks, `me` and name before replica_open */
     struct engine *engine;
@@ -46,7 +52,7 @@ struct replica {
     int64_t warning_due_ms;
     struct repair repair;
     struct log_trouble error;
-    char inherited[NODES_MAX][NODE_NAME_MAX + 1]; /* see members_inherit */
+    struct inherited_member inherited[NODES_MAX];
     size_t inherited_count;
     int64_t members_due_ms;
     int64_t saved_ms;

@@ -81,5 +81,5 @@ struct cluster_calls {
     enum hand_over (*hand_over)(struct service *s, const char *node);
     /* As members_remove and members_inherit in replica/members.h. */
     enum err (*remove_member)(struct service *s, struct span node, const struct act *act);
-    void (*inherit_member)(struct service *s, struct span node);
+    void (*inherit_member)(struct service *s, struct span node, int64_t missing_ms);
 };

@@ -126,6 +126,11 @@ def test_a_retired_upload_is_not_expected_until_it_runs_again(site):
     assert site.states(HOUR) == ["failing", "healthy", "failing"]
 
 
+def test_an_upload_that_is_retired_while_it_runs_stays_retired(site):
+    assert site.upload(f"{NIXIE} backup --retire upload --server 127.0.0.1:{site.server.port}") == 0
+    assert site.states(2 * HOUR, 2 * HOUR) == []
+
+
 def test_only_uploads_advance_the_metrics(site):
     site.back_up_locally()
     before = metric(site.client, TIMESTAMP)

@@ -75,6 +75,11 @@ def test_a_third_one_leads(fake):
     assert "b did not take over: c is the leader" in fake(changing((200, cluster("c", 5)))).cli.fails(1, "cluster", "lead", "b")
 
 
+def test_the_new_leader_has_another_token(fake):
+    done = fake(changing((401, {"status": 401, "title": "unauthorized"}))).cli.run("cluster", "lead", "b")
+    assert done.returncode != 0 and "another node leads now, but its credentials differ" in done.stderr
+
+
 def test_without_waiting(fake):
     f = fake(changing((500, {})))
     assert f.cli.run("cluster", "lead", "b", "--no-wait").returncode == 0 and len(f.requests) == 1

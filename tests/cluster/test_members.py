@@ -84,7 +84,11 @@ def test_only_a_stopped_member_can_be_removed(site):
 
 
 def test_a_cluster_made_from_another_has_its_own_members(site, broker, tmp_path):
-    site.start("a", "b")
+    site.start("a", "b", "c")
+    site.nodes["c"].stop()
+    site.await_members(a="up", b="up", c="away")
+    site.wait(1, 30)
+    assert site.events() == ["trigger"]
     site.stop_all()
     data, url = site.nodes["a"].data, f"kafka://{broker.bootstrap}/{site.topic}-next"
     assert run("cluster", "leave", data).returncode == 0 and run("log", "check", data).returncode == 0

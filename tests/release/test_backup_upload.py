@@ -39,6 +39,7 @@ def test_a_release_reads_a_log_that_expects_an_upload(program, tmp_path, followe
         client = Client(server)
         log = client.get("/backup").json
         report = {"log_id": log["log_id"], "at_ms": log["at_ms"], "backup_id": "1" * 16}
+        assert client.post("/backup", {"log_id": log["log_id"], "at_ms": 0, "upload": "u" * 72}).status == 200
         for members in [{"follow": True, "follower": name} for name in followers] + [{"upload": "u" * 72}]:
             assert client.post("/backup", report | members).status == 200
         backup(program, server, tmp_path / "copy", "--then", "exit 0")

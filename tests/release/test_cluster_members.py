@@ -47,6 +47,7 @@ def test_the_page_for_a_missing_node_stays_open_until_it_is_removed(site):
     site.stop_all()
     site.start("a", "b")
     site.await_members(a="up", b="up", c="away")
+    assert [member["behind_bytes"] for member in site.members() if member["away"]] == [0]  # unknown
     site.wait(1, 61, 61)
     assert site.events() == ["trigger"]
     assert site.cli("cluster", "remove", "c", "--yes").returncode == 0

@@ -82,9 +82,22 @@ static void an_unchanged_list_is_not_written_again(void) {
     rig_end(&l.rig);
 }
 
+static void an_inherited_member_keeps_the_length_of_its_absence(void) {
+    static struct leader l;
+    leader_begin(&l);
+    members_inherit(&l.replica, span_str("n1"), 60000);
+    pass_time(&l, 1000);
+    pass_time(&l, 1000);
+    struct members members;
+    members_get(&l.replica, &members);
+    CHECK(members.count == 1 && members.items[0].heard_ms_ago == NODE_AWAY_MS + 62000);
+    rig_end(&l.rig);
+}
+
 int main(void) {
     RUN(a_full_list_drops_the_member_that_is_absent_longest);
     RUN(a_member_that_was_not_heard_since_the_start_may_be_running);
     RUN(an_unchanged_list_is_not_written_again);
+    RUN(an_inherited_member_keeps_the_length_of_its_absence);
     return check_done();
 }

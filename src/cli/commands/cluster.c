@@ -103,6 +103,8 @@ static int wait_for(struct remote *r, const char *node, int64_t epoch) {
         sleep_ms(LOOK_MS);
         begin(r, "/cluster");
         remote_run(r, "GET", left_s < r->cli->timeout_s ? left_s - r->cli->timeout_s : 0);
+        if (r->status == 401 || r->status == 403)
+            return remote_check(r, "another node leads now, but its credentials differ");
         struct span leader = reply_text(r->reply, "leader");
         if (r->status != 200 || leader.n == 0 || reply_number(r->reply, "epoch", 0) <= epoch)
             continue;

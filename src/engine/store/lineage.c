@@ -104,7 +104,8 @@ enum err engine_record_backup(struct engine *e, int64_t now, const struct backup
     identity.backup_at = MIN(MAX(identity.backup_at, report->snapshot_at), now);
     if (report->is_follower)
         identity.followed_at = MIN(MAX(identity.followed_at, report->snapshot_at), now);
-    if (report->upload.n > 0)
+    /* An upload that was retired while it ran stays retired. */
+    if (report->upload.n > 0 && upload_is_expected(&identity.upload))
         note_upload(&identity, now, report);
     *ret_entry = e->st.next_audit;
     emit_identity(e, &identity, &entry);
