@@ -108,4 +108,5 @@ def test_the_manual_is_true(package, older, booted):
     assert re.findall(r'"queue":"([^"]*)"', ann.follow("Shards").splitlines()[-1]) == ["invoices"]
     assert ann.run("sudo ls /var/lib/nixie-shards", "ann").split() == ["billing", "shop"]
     assert ann.counts() == {"here": "1"}
+    del ann.left["Crashes"]  # test_symbols_package.py runs it
     assert not ann.left, "commands that nobody has tried"
