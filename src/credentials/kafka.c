@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/socket.h>
 
 #define TOKEN_LIFETIME_MAX_MS 86400000
 
@@ -280,23 +281,12 @@ static bool use_oauthbearer(rd_kafka_conf_t *conf, char error[static CREDENTIAL_
            RD_KAFKA_CONF_OK;
 }
 
-/* librdkafka names its threads, and blocks all their signals. */
-static rd_kafka_resp_err_t on_thread_start(rd_kafka_t *client, rd_kafka_thread_type_t type,
-                                           const char *name, void *opaque) {
-    (void)client;
-    (void)type;
-    (void)name;
+/* librdkafka blocks all signals in its threads, and calls this in each broker's thread. An interceptor would reach the other threads
+ * too, but librdkafka frees a configuration's interceptors twice if it cannot create the client. */
+static int open_broker_socket(int domain, int type, int protocol, void *opaque) {
     (void)opaque;
     crash_register_thread(NULL);
-    return RD_KAFKA_RESP_ERR_NO_ERROR;
-}
-
-static rd_kafka_resp_err_t on_new_client(rd_kafka_t *client, const rd_kafka_conf_t *conf,
-                                         void *opaque, char *error, size_t error_size) {
-    (void)conf;
-    (void)error;
-    (void)error_size;
-    return rd_kafka_interceptor_add_on_thread_start(client, "nixie", on_thread_start, opaque);
+    return socket(domain, type | SOCK_CLOEXEC, protocol);
 }
 
 rd_kafka_t *kafka_auth_new(rd_kafka_type_t type, rd_kafka_conf_t *conf,
@@ -310,7 +300,7 @@ rd_kafka_t *kafka_auth_new(rd_kafka_type_t type, rd_kafka_conf_t *conf,
     pthread_mutex_init(&a->mutex, NULL);
     rd_kafka_conf_set_opaque(conf, a);
     rd_kafka_conf_set_log_cb(conf, on_log);
-    (void)rd_kafka_conf_interceptor_add_on_new(conf, "nixie", on_new_client, NULL);
+    rd_kafka_conf_set_socket_cb(conf, open_broker_socket);
     if (provider == NULL || use_oauthbearer(conf, error))
         a->client = rd_kafka_new(type, conf, error, CREDENTIAL_ERROR_MAX);
     if (a->client == NULL) {

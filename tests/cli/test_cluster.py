@@ -44,6 +44,12 @@ def test_wrong_usage(args, said):
     assert done.returncode == 2 and said in done.stderr, done.stderr
 
 
+def test_a_kafka_client_that_cannot_be_created(tmp_path):
+    (tmp_path / "properties").write_text(f"security.protocol=SSL\nssl.certificate.location={tmp_path}/missing.pem\n")
+    done = run("cluster", "init", "kafka://127.0.0.1:1/topic", "--kafka-properties", tmp_path / "properties")
+    assert done.returncode == 2 and "ssl.certificate.location" in done.stderr, done
+
+
 def test_a_server_without_a_cluster(cli):
     assert "no cluster (404): this server is not part of a cluster" in cli.fails(4, "cluster")
     assert "is not part of a cluster" in cli.fails(4, "cluster", "lead", "b")

@@ -14,6 +14,6 @@ def test_a_standby_leaves_evidence(join):
     _, standby = join(), join()
     assert parse(status(standby, "/metrics")[1])[NAME][1][NAME, ()] > 0
     resource.prlimit(standby.process.pid, resource.RLIMIT_CORE, (0, 0))
-    log = crash(standby, signal.SIGSEGV, "rdk:main")
+    log = crash(standby, signal.SIGSEGV, "rdk:broker1")
     assert " starting nixie version=" in log.splitlines()[0]
-    assert " thread=rdk:main " in log and "frame=librdkafka.so.1+0x" in log
+    assert " thread=rdk:broker1 " in log and "frame=librdkafka.so.1+0x" in log
