@@ -55,6 +55,12 @@ def test_the_page_for_a_missing_node_stays_open_until_it_is_removed(site):
     assert site.events() == ["trigger", "resolve"]
 
 
+def test_a_removal_says_that_the_leader_is_too_old(site):
+    site.nodes["c"].stop()
+    refused = site.cli("cluster", "remove", "c", "--yes")
+    assert refused.returncode == 1 and "upgrade it first" in refused.stderr
+
+
 def test_removing_an_old_node_completes_the_upgrade(site):
     site.nodes["c"].stop()
     for name in "ab":

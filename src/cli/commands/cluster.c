@@ -122,7 +122,7 @@ static int wait_for(struct remote *r, const char *node, int64_t epoch) {
 static const char *reason;
 static bool is_not_waiting, is_confirmed;
 
-static int post_node(struct remote *r, const char *path, const char *node) {
+static void post_node(struct remote *r, const char *path, const char *node) {
     struct json_writer w;
     begin(r, path);
     json_writer_init(&w, &r->body);
@@ -130,11 +130,12 @@ static int post_node(struct remote *r, const char *path, const char *node) {
     body_put_text(&w, "node", node);
     body_put_text(&w, "reason", reason);
     json_end(&w, '}');
-    return remote_call(r, "POST", node);
+    remote_run(r, "POST", 0);
 }
 
 static int lead(struct remote *r, const char *node) {
-    int code = post_node(r, "/cluster/lead", node);
+    post_node(r, "/cluster/lead", node);
+    int code = remote_check(r, node);
     if (code >= 0)
         return code;
     return is_not_waiting ? print(r->cli, r->reply)
@@ -173,8 +174,14 @@ static int remove_node(struct remote *r, const char *node) {
             : ask_yes(r->cli, "Remove this node, so that its absence is no longer reported?");
     if (code < 0)
         code = wait_while_silent(r, node);
-    if (code < 0)
-        code = post_node(r, "/cluster/remove", node);
+    if (code >= 0)
+        return code;
+    post_node(r, "/cluster/remove", node);
+    if (span_equal_str(reply_text(r->reply, "title"), "no such route")) {
+        cli_error(r->cli, "the leader is too old to remove a node; upgrade it first");
+        return CLI_FAILED;
+    }
+    code = remote_check(r, node);
     return code < 0 ? print(r->cli, r->reply) : code;
 }
 
