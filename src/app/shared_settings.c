@@ -170,6 +170,7 @@ static const struct {
     {"chat", NULL},
     {"backup-interval", NULL},
     {"heartbeat", NULL},
+    {"servicebus-key", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

@@ -28,6 +28,7 @@ def test_a_standby_without_receivers(site):
     [alert] = bodies(site.chat)
     assert (alert["problem"], alert["code"]) == ("settings", "D54")
     assert alert["summary"].endswith("settings of node b differ from the leader's: pager, chat")
+    assert alert["fix"].endswith("only the leader's values apply, which are those of node a")
     site.wait(530)
     assert site.events() == []
     site.wait(10)
@@ -38,6 +39,13 @@ def test_a_standby_without_receivers(site):
     site.wait(1, 61)
     assert site.events() == ["trigger", "resolve"]
     assert [alert["state"] for alert in bodies(site.chat)] == ["failing", "healthy"]
+
+
+def test_the_keys_of_service_bus_are_compared(site):
+    site.start("a", flags=["--servicebus-key", "app:s3cret"])
+    site.start("b", flags=[])
+    await_differing(site, 1)
+    assert [node["different_settings"] for node in site.members()] == [[], ["servicebus-key"]]
 
 
 def test_a_change_that_reaches_all_nodes_in_time_does_not_page(site):

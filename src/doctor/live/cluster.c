@@ -82,6 +82,19 @@ static void check_listeners(const struct sink *s, const struct cluster_node *fro
     }
 }
 
+static void check_settings(const struct sink *s, const struct cluster_node *leader,
+                           const struct cluster_node *n) {
+    if (n->different_settings[0] == '\0')
+        return;
+    char fix[128 + CLUSTER_NODE_NAME_BYTES];
+    snprintf(
+        fix, sizeof fix,
+        "give all nodes the same values and reload or restart them: only the leader's values apply, which are those of node %s",
+        leader->name);
+    add(s, "D54", SEVERITY_WARN, fix, "settings of node %s differ from the leader's: %s", n->name,
+        n->different_settings);
+}
+
 static void check_peer(const struct sink *s, const struct cluster_node *self,
                        const struct cluster_node *n) {
     if (n->is_hung)
@@ -94,10 +107,7 @@ static void check_peer(const struct sink *s, const struct cluster_node *self,
     if (n->error[0] != '\0')
         add(s, "D52", SEVERITY_WARN, "see the log of that node", "Kafka error on node %s: %s",
             n->name, n->error);
-    if (n->different_settings[0] != '\0')
-        add(s, "D54", SEVERITY_WARN,
-            "give all nodes the same values and reload or restart them: only the leader's values apply",
-            "settings of node %s differ from the leader's: %s", n->name, n->different_settings);
+    check_settings(s, self, n);
     check_listeners(s, n, self);
     check_listeners(s, self, n);
 }
