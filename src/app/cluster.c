@@ -275,6 +275,58 @@ enum cluster_role cluster_turn(struct cluster *c) {
     return CLUSTER_STANDS_BY;
 }
 
+/* -- the successor --------------------------------------------------------------------------- */
+
+/* When all disks are full, the largest one must lead: the others may have no reserve left for consumers. */
+static bool can_take_over(const struct node *n, const struct node_peer *p) {
+    bool has_more_room =
+        !p->report.is_full ||
+        (n->report.is_full && p->report.capacity >= n->report.capacity + n->judge.segment_bytes);
+    return node_can_succeed(n, p) && has_more_room;
+}
+
+/* Between equal logs the later report decides: the other node may just have stopped. */
+static bool is_closer(const struct node_peer *p, const struct node_peer *other) {
+    return p->report.position != other->report.position
+               ? p->report.position > other->report.position
+               : p->heard_ms > other->heard_ms;
+}
+
+static bool has_other_settings(const struct cluster *c, const struct node_peer *p) {
+    return c->different_settings[p - c->replica.node.peers][0] != '\0';
+}
+
+/* A node with other settings may refuse the clients' credentials, or have no pager. */
+static bool is_better_successor(const struct cluster *c, const struct node_peer *p,
+                                const struct node_peer *other) {
+    return has_other_settings(c, p) != has_other_settings(c, other) ? has_other_settings(c, other)
+                                                                    : is_closer(p, other);
+}
+
+/* NULL if no node can take over. */
+static const struct node_peer *best_successor(const struct cluster *c) {
+    const struct node *n = &c->replica.node;
+    const struct node_peer *best = NULL;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
+        if (can_take_over(n, p) && (best == NULL || is_better_successor(c, p, best)))
+            best = p;
+    }
+    return best;
+}
+
+/* Only if the settings make a difference, because an election is slower if the named node has failed too. */
+static void report_successor(struct cluster *c) {
+    struct node *n = &c->replica.node;
+    const struct node_peer *best = best_successor(c);
+    n->report.successor[0] = '\0';
+    if (best == NULL || has_other_settings(c, best))
+        return;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
+        if (has_other_settings(c, p))
+            memcpy(n->report.successor, best->report.name, sizeof n->report.successor);
+    }
+}
+
 /* -- health ---------------------------------------------------------------------------------- */
 
 /* Time since a record of this node last came back from Kafka. */
@@ -361,11 +413,13 @@ void cluster_housekeeping(struct cluster *c) {
     shared_settings_tags(&c->shared, leader != NULL ? leader->report.public_key : "",
                          n->report.tags);
     n->report.tags_epoch = n->judge.epoch;
-    if (n->role == NODE_LEADS)
+    if (n->role == NODE_LEADS) {
         compare_settings(c);
-    else if (is_disconnected(c))
-        fronts_stop_waiting(
-            c->fronts); /* without Kafka, this node will not learn of a new leader */
+        report_successor(c);
+    } else if (is_disconnected(c)) {
+        /* Without Kafka, this node will not learn of a new leader. */
+        fronts_stop_waiting(c->fronts);
+    }
 }
 
 static_assert(CLUSTER_NODES_MAX == NODES_MAX, "all nodes can be shown");
@@ -454,32 +508,8 @@ struct replica *cluster_replica(struct cluster *c) {
 
 /* -- handing over ---------------------------------------------------------------------------- */
 
-/* When all disks are full, the largest one must lead: the others may have no reserve left for consumers. */
-static bool can_take_over(const struct node *n, const struct node_peer *p) {
-    bool has_more_room =
-        !p->report.is_full ||
-        (n->report.is_full && p->report.capacity >= n->report.capacity + n->judge.segment_bytes);
-    return node_can_succeed(n, p) && has_more_room;
-}
-
-/* Between equal logs the later report decides: the other node may just have stopped. */
-static bool is_closer(const struct node_peer *p, const struct node_peer *other) {
-    return p->report.position != other->report.position
-               ? p->report.position > other->report.position
-               : p->heard_ms > other->heard_ms;
-}
-
-static const char *closest(const struct node *n) {
-    const struct node_peer *best = NULL;
-    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        if (can_take_over(n, p) && (best == NULL || is_closer(p, best)))
-            best = p;
-    }
-    return best != NULL ? best->report.name : NULL;
-}
-
 bool cluster_has_successor(const struct cluster *c) {
-    return closest(&c->replica.node) != NULL;
+    return best_successor(c) != NULL;
 }
 
 /* A report from before the records that filled this disk does not show whether they fit on the other. */
@@ -544,13 +574,14 @@ bool cluster_resign(struct cluster *c, const char *successor) {
         return now - c->resigned_ms > RESIGN_MS;
     if (c->resign_reason == FAILOVER_NONE)
         c->resign_reason = successor[0] != '\0' ? FAILOVER_OPERATOR : FAILOVER_SHUTDOWN;
-    if (successor[0] == '\0')
-        successor = closest(n);
-    if (successor != NULL)
+    const struct node_peer *best = best_successor(c);
+    if (successor[0] == '\0' && best != NULL)
+        successor = best->report.name;
+    if (successor[0] != '\0')
         log_info("cluster: node %s hands over to %s, with %u connections open", n->report.name,
                  successor, fronts_connections(c->fronts));
     /* Without a successor, this tells the next leader that the stop was planned. */
-    node_resign(n, successor != NULL ? successor : "", c->resign_reason);
+    node_resign(n, successor, c->resign_reason);
     c->resigned_ms = now;
     return false;
 }

@@ -49,10 +49,18 @@ static int64_t election_timeout_ms(const struct node *n) {
                : NODE_PATIENCE_MS;
 }
 
-/* N2: of those that wait, one is first. One without room lets the others go before it. */
+static bool has_other_successor(const struct node *n) {
+    const struct node_peer *leader = node_leader(n);
+    return leader != NULL && leader->report.successor[0] != '\0' &&
+           strcmp(leader->report.successor, n->report.name) != 0;
+}
+
+/* N2: of those that wait, one is first. The leader's successor goes before the others, and one without room after them. */
 static void wait_anew(struct node *n) {
     n->heard_ms = now_ms(n);
     n->patience_ms = election_timeout_ms(n) + (int64_t)rng_below(&n->rng, NODE_PATIENCE_MS / 2);
+    if (has_other_successor(n))
+        n->patience_ms += NODE_PATIENCE_MS;
     if (n->report.is_full)
         n->patience_ms += NODE_PATIENCE_MS;
     if (n->heard_ms < n->grace_until_ms)
@@ -210,8 +218,13 @@ static bool has_better_disk(const struct report *a, const struct report *b) {
 bool node_step_down(struct node *n, int64_t wait_ms) {
     const struct report *best = NULL;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        if (node_can_succeed(n, p) && p->report.disk_wait_ms < wait_ms / 2 &&
-            (best == NULL || has_better_disk(&p->report, best)))
+        if (!node_can_succeed(n, p) || p->report.disk_wait_ms >= wait_ms / 2)
+            continue;
+        if (strcmp(p->report.name, n->report.successor) == 0) {
+            best = &p->report;
+            break;
+        }
+        if (best == NULL || has_better_disk(&p->report, best))
             best = &p->report;
     }
     if (best == NULL)

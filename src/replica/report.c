@@ -65,6 +65,8 @@ static void put_optional(struct json_writer *w, const struct report *r) {
     }
     if (r->resignation != FAILOVER_NONE)
         put_text(w, "resignation", failover_reason_name(r->resignation));
+    if (r->successor[0] != '\0')
+        put_text(w, "successor", r->successor);
     if (r->error[0] != '\0')
         put_text(w, "error", r->error);
     if (r->relay_key[0] != '\0')
@@ -140,6 +142,7 @@ static void take_optional(const struct json *v, struct report *r) {
     for (enum failover_reason i = 0; json_is(resignation, JSON_STRING) && i < FAILOVER_REASONS; i++)
         if (span_equal_str(json_string(resignation), failover_reason_name(i)))
             r->resignation = i;
+    (void)take_text(v, "successor", r->successor, sizeof r->successor);
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);

@@ -51,6 +51,8 @@ struct report {
     char tags[REPORT_TAGS_BYTES]; /* of a standby's shared settings, keyed for the leader of: */
     uint64_t tags_epoch;
     enum failover_reason resignation;
+    /* Of a leader: the standby that should take over if it fails. Empty if any may. */
+    char successor[NODE_NAME_MAX + 1];
 };
 
 void report_put(struct buf *out, const struct report *r);

@@ -67,3 +67,14 @@ def test_a_hung_leader_hands_over_to_the_node_whose_disk_works(nodes):
     b.disk.recover()
     wait_until(lambda: readiness(a) == readiness(b) == "standby", "both are ready again")
     assert Client(a).queue("orders").claim()["id"] == acknowledged
+
+
+def test_the_node_with_the_same_settings_succeeds_a_hung_leader(nodes):
+    a = join(nodes, "--disk-timeout", 2)
+    nodes.wait_for_answer(through=a)
+    join(nodes, "--amqp-user", "other:s3cret")
+    c = join(nodes)
+    wait_until(lambda: readiness(c) == "standby", "c is ready")
+    nodes.wait_for_differing_settings("b")
+    a.disk.hang()
+    assert nodes.wait_for_leader(other_than=a) is c

@@ -124,6 +124,20 @@ class Cluster:
         wait_until(has_begun, "the hand-over starts")
         wait_until(lambda: self.leader() is successor, f"{successor.name} leads")
 
+    def wait_for_differing_settings(self, *names):
+        """Waits until the leader finds exactly these nodes to differ, and has sent a report since."""
+        def members():
+            with contextlib.closing(Client(self.leader())) as client:
+                return client.get("/cluster").json["nodes"]
+
+        def wait_for_report():
+            since = time.monotonic()
+            wait_until(lambda: time.monotonic() - since > sum(m["heard_ms_ago"] for m in members() if m["leads"]) / 1000, "a report")
+
+        wait_until(lambda: {m["name"] for m in members() if m["different_settings"]} == set(names), f"the settings of {names} differ")
+        wait_for_report()  # which may have been sent earlier
+        wait_for_report()
+
     def wait_for_answer(self, through=None, timeout=BACK_SECONDS_MAX):
         """Enqueues through the node, or any that is well, until that is acknowledged; returns how many seconds it took."""
         begin = time.monotonic()

@@ -12,7 +12,8 @@ static bool comes_back(const struct report *r) {
            strcmp(r->version, back.version) == 0 && strcmp(r->doors, back.doors) == 0 &&
            r->position == back.position && r->is_full == back.is_full &&
            r->is_cut_off == back.is_cut_off && r->requests_lead == back.requests_lead &&
-           r->is_hung == back.is_hung && r->disk_wait_ms == back.disk_wait_ms;
+           r->is_hung == back.is_hung && r->disk_wait_ms == back.disk_wait_ms &&
+           strcmp(r->successor, back.successor) == 0;
 }
 
 static void what_is_put_comes_back(void) {
@@ -27,6 +28,7 @@ static void what_is_put_comes_back(void) {
                        .requests_lead = true};
     CHECK(comes_back(&r));
     memset(r.name, 'n', sizeof r.name - 1);
+    memset(r.successor, 's', sizeof r.successor - 1);
     memset(r.version, 'v', sizeof r.version - 1);
     memset(r.doors, '\n', sizeof r.doors - 1);
     CHECK(comes_back(&r));
