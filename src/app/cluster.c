@@ -314,17 +314,22 @@ static const struct node_peer *best_successor(const struct cluster *c) {
     return best;
 }
 
+static bool any_has_other_settings(const struct cluster *c) {
+    const struct node *n = &c->replica.node;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
+        if (has_other_settings(c, p))
+            return true;
+    }
+    return false;
+}
+
 /* Only if the settings make a difference, because an election is slower if the named node has failed too. */
 static void report_successor(struct cluster *c) {
     struct node *n = &c->replica.node;
     const struct node_peer *best = best_successor(c);
     n->report.successor[0] = '\0';
-    if (best == NULL || has_other_settings(c, best))
-        return;
-    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        if (has_other_settings(c, p))
-            memcpy(n->report.successor, best->report.name, sizeof n->report.successor);
-    }
+    if (best != NULL && !has_other_settings(c, best) && any_has_other_settings(c))
+        memcpy(n->report.successor, best->report.name, sizeof n->report.successor);
 }
 
 /* -- health ---------------------------------------------------------------------------------- */

@@ -176,7 +176,6 @@ static void mark_removed_peers(struct node *n, struct members *members) {
         p->is_removed = members_find(members, span_str(p->report.name)) == NULL;
 }
 
-/* Without one, nobody can be missed, and a list would only keep nodes of release 0.3 or earlier from joining. */
 static bool has_other_member(const struct node *n, const struct members *members) {
     for (size_t i = 0; i < members->count; i++) {
         if (strcmp(members->items[i].name, n->report.name) != 0)
@@ -190,7 +189,7 @@ static void store_if_changed(struct replica *r) {
     struct members members;
     collect(r, list, &members);
     mark_removed_peers(&r->node, &members);
-    const bool is_needed = list != NULL || has_other_member(&r->node, &members);
+    const bool is_needed = list != NULL || has_other_member(&r->node, &members); /* M1 */
     if (is_needed && !is_stored(list, &members)) {
         struct buf text = {.max = SIZE_MAX};
         write_list(r, &members, &text);

@@ -1,6 +1,7 @@
 /* The members of a cluster: the nodes that it expects to be running (README.md#members).
  *
- * M1 A node is a member from its first report until it is removed. The leader stores the members in the log.
+ * M1 A node is a member from its first report until it is removed. The leader stores the members in the log, as soon as it
+ *    has heard of another node.
  * M2 The stored list accounts for every report that precedes it in the topic. Reading such a report again does not bring back a
  *    removed member, or make an absent one look live.
  * M3 Membership decides no election.

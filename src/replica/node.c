@@ -30,8 +30,7 @@ bool node_is_eligible(const struct node *n) {
            n->judge.whole >= n->init_end && known_end(n) >= n->gap_end;
 }
 
-static enum failover_reason claim_reason(const struct node *n) {
-    const struct node_peer *leader = node_leader(n);
+static enum failover_reason claim_reason(const struct node *n, const struct node_peer *leader) {
     if (n->judge.epoch <= 1) /* that of `nixie cluster init` */
         return FAILOVER_INITIAL;
     if (n->resignation != FAILOVER_NONE)
@@ -43,23 +42,24 @@ static enum failover_reason claim_reason(const struct node *n) {
 }
 
 /* A longer timeout is pointless unless another node may still be leading. */
-static int64_t election_timeout_ms(const struct node *n) {
-    return n->election_timeout_ms > NODE_PATIENCE_MS && claim_reason(n) == FAILOVER_TIMEOUT
+static int64_t election_timeout_ms(const struct node *n, const struct node_peer *leader) {
+    return n->election_timeout_ms > NODE_PATIENCE_MS && claim_reason(n, leader) == FAILOVER_TIMEOUT
                ? n->election_timeout_ms
                : NODE_PATIENCE_MS;
 }
 
-static bool has_other_successor(const struct node *n) {
-    const struct node_peer *leader = node_leader(n);
+static bool has_other_successor(const struct node *n, const struct node_peer *leader) {
     return leader != NULL && leader->report.successor[0] != '\0' &&
            strcmp(leader->report.successor, n->report.name) != 0;
 }
 
 /* N2: of those that wait, one is first. The leader's successor goes before the others, and one without room after them. */
 static void wait_anew(struct node *n) {
+    const struct node_peer *leader = node_leader(n);
     n->heard_ms = now_ms(n);
-    n->patience_ms = election_timeout_ms(n) + (int64_t)rng_below(&n->rng, NODE_PATIENCE_MS / 2);
-    if (has_other_successor(n))
+    n->patience_ms =
+        election_timeout_ms(n, leader) + (int64_t)rng_below(&n->rng, NODE_PATIENCE_MS / 2);
+    if (has_other_successor(n, leader))
         n->patience_ms += NODE_PATIENCE_MS;
     if (n->report.is_full)
         n->patience_ms += NODE_PATIENCE_MS;
@@ -188,7 +188,7 @@ int64_t node_turn(struct node *n) {
     bool may_claim = !has_won(n) && n->is_at_end && node_is_eligible(n);
     if (may_claim && now - n->heard_ms >= n->patience_ms) {
         n->role = NODE_CLAIMS;
-        n->claim_reason = claim_reason(n);
+        n->claim_reason = claim_reason(n, node_leader(n));
         send_report(n, POSTMARK_CLAIM, n->judge.epoch + 1);
         wait_anew(n); /* a claim that never comes back is repeated */
     }

@@ -3,7 +3,6 @@ import pytest
 
 from lib.alerting import bodies
 from lib.clocked_cluster import ClockedCluster
-from lib.cluster import wait_until
 
 OTHER_REGION = ("--sqs-region", "elsewhere")
 
@@ -14,14 +13,10 @@ def site(broker, tmp_path):
         yield site
 
 
-def await_differing(site, count):
-    wait_until(lambda: sum(bool(node["different_settings"]) for node in site.members()) == count, f"{count} nodes differ")
-
-
 def test_a_standby_without_receivers(site):
     site.start("a")
     site.start("b", flags=[])
-    await_differing(site, 1)
+    site.cluster.wait_for_differing_settings("b")
     site.wait(1, 58)
     assert bodies(site.chat) == []
     site.wait(2)
@@ -35,7 +30,7 @@ def test_a_standby_without_receivers(site):
     assert site.events() == ["trigger"]
     site.nodes["b"].stop()
     site.start("b")
-    await_differing(site, 0)
+    site.cluster.wait_for_differing_settings()
     site.wait(1, 61)
     assert site.events() == ["trigger", "resolve"]
     assert [alert["state"] for alert in bodies(site.chat)] == ["failing", "healthy"]
@@ -44,14 +39,14 @@ def test_a_standby_without_receivers(site):
 def test_the_keys_of_service_bus_are_compared(site):
     site.start("a", flags=["--servicebus-key", "app:s3cret"])
     site.start("b", flags=[])
-    await_differing(site, 1)
+    site.cluster.wait_for_differing_settings("b")
     assert [node["different_settings"] for node in site.members()] == [[], ["servicebus-key"]]
 
 
 def test_a_change_that_reaches_all_nodes_in_time_does_not_page(site):
     site.start("a")
     site.start("b", flags=[*site.flags, *OTHER_REGION])
-    await_differing(site, 1)
+    site.cluster.wait_for_differing_settings("b")
     site.wait(1, 60, 500)
     site.nodes["a"].stop()
     site.start("a", flags=[*site.flags, *OTHER_REGION])
@@ -62,15 +57,15 @@ def test_a_change_that_reaches_all_nodes_in_time_does_not_page(site):
 def test_one_difference_pages_once_whichever_node_leads(site):
     site.start("a", flags=[*site.flags, *OTHER_REGION])
     site.start("b", "c")
-    await_differing(site, 2)
+    site.cluster.wait_for_differing_settings("b", "c")
     site.wait(1, 60, 300)
     [alert] = bodies(site.chat)
     assert "node b differ" in alert["summary"] and "node c differ" in alert["summary"]
     site.hand_over("b")
-    await_differing(site, 1)
+    site.cluster.wait_for_differing_settings("a")
     site.wait(1, 240)
     assert site.events() == ["trigger"]
     site.hand_over("a")
-    await_differing(site, 2)
+    site.cluster.wait_for_differing_settings("b", "c")
     site.wait(1, 61, 600)
     assert site.events() == ["trigger"] and len(bodies(site.chat)) == 1

@@ -82,6 +82,19 @@ static void an_unchanged_list_is_not_written_again(void) {
     rig_end(&l.rig);
 }
 
+static void a_leader_stores_no_list_until_it_hears_another_node(void) {
+    static struct leader l;
+    leader_begin(&l);
+    snprintf(l.replica.node.report.name, sizeof l.replica.node.report.name, "n0");
+    hear_only(&l, 0);
+    pass_time(&l, NODE_REPORT_MS);
+    CHECK(engine_members(l.rig.engine).n == 0);
+    hear_only(&l, 1);
+    pass_time(&l, NODE_REPORT_MS);
+    CHECK(engine_members(l.rig.engine).n > 0);
+    rig_end(&l.rig);
+}
+
 static void an_inherited_member_keeps_the_length_of_its_absence(void) {
     static struct leader l;
     leader_begin(&l);
@@ -98,6 +111,7 @@ int main(void) {
     RUN(a_full_list_drops_the_member_that_is_absent_longest);
     RUN(a_member_that_was_not_heard_since_the_start_may_be_running);
     RUN(an_unchanged_list_is_not_written_again);
+    RUN(a_leader_stores_no_list_until_it_hears_another_node);
     RUN(an_inherited_member_keeps_the_length_of_its_absence);
     return check_done();
 }
