@@ -47,6 +47,10 @@ final class Session {
     private static final int MAX_STALLED_TICKS = 100;
     private static final int MAX_HUNG_HANDLERS = 32; // or the concurrency, if that is higher
 
+    static {
+        LockSupport.unpark(null); // resolves the class for pause, because a class loader allocates
+    }
+
     final Transport transport;
     final Codec codec;
     final String queue;
@@ -159,13 +163,14 @@ final class Session {
         }
         NixieException error = describeError();
         stopped.countDown();
-        for (int tries = 0; !result.isDone() && tries < MAX_STALLED_TICKS; tries++) {
+        while (true) { // a call that fails may have set the result without waking those that wait for it
             try {
                 if (error == null) {
                     result.complete(null);
                 } else {
                     result.completeExceptionally(error);
                 }
+                return;
             } catch (OutOfMemoryError e) {
                 pause(TICK_MILLIS);
             }
