@@ -1,4 +1,4 @@
-/* Collects the evidence from requests and outcomes, and places deliveries by it (P4 to P6). */
+/* Collects the evidence from requests and outcomes, and places deliveries by it (P4 to P7). */
 #include "protection/protection_internal.h"
 
 #include "base/hash.h"
@@ -269,6 +269,12 @@ static uint32_t unusual_run(struct counts recent) {
     return (uint32_t)MIN(MAX(run, SLOWED_MESSAGES_MIN), SLOWED_MESSAGES_MAX);
 }
 
+/* P7 */
+static bool is_retry_from_before_start(const struct protection *p, const struct delivery_end *end) {
+    return p->succeeded_at == 0 && end->repeated_since != 0 && end->delivery->is_known &&
+           !end->delivery->has_failed;
+}
+
 static void scope_note_failure(struct protection *p, struct failure_scope *scope,
                                const struct delivery_end *end, bool is_new) {
     struct streak *s = &scope->streak;
@@ -282,6 +288,8 @@ static void scope_note_failure(struct protection *p, struct failure_scope *scope
         *s = (struct streak){.since = end->now, .unusual = unusual_run(p->outcomes.total)};
         gate_change(&s->gate, GATE_FLOWING, claimed_at);
     }
+    if (is_new && is_retry_from_before_start(p, end))
+        s->since = MIN(s->since, end->repeated_since);
     s->failures += is_new;
     s->recent_failures = streak_recent_failures(s, end->now) + is_new;
     s->last_at = end->now;
@@ -312,10 +320,11 @@ static void note_failure(struct protection *p, const struct delivery_end *end, b
     const struct tracked_delivery *d = end->delivery;
     if (d->claimed_at >= p->queue.proven_at)
         p->failed_at = end->now;
-    scope_note_failure(p, &p->queue, end, is_new);
+    const bool counts = is_new || is_retry_from_before_start(p, end);
+    scope_note_failure(p, &p->queue, end, counts);
     if (d->worker != 0) {
-        scope_note_failure(p, scope_use(&p->workers, d->worker, end->now), end, is_new);
-        scope_note_failure(p, scope_use(&p->hosts, d->host, end->now), end, is_new);
+        scope_note_failure(p, scope_use(&p->workers, d->worker, end->now), end, counts);
+        scope_note_failure(p, scope_use(&p->hosts, d->host, end->now), end, counts);
     }
     note_key_failure(p, end, is_new);
     gate_note_duration(&p->probes, end->now - d->claimed_at);

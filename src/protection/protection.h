@@ -18,6 +18,7 @@
  *    longer for another place, and prefers a worker that has succeeded since the previous one, and has failed no new message for a minute.
  * P6 A task that is republished without an error may only be polling. It counts against its worker alone, and only if another worker
  *    has succeeded since that worker's last outcome. It counts in full once a copy fails with an error.
+ * P7 Until the first success after a start, each stored retry that fails counts as one new message for P4, since its first failure.
  *
  * See src/protection/README.md#evidence. */
 #pragma once

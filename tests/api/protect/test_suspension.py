@@ -108,6 +108,24 @@ def test_overdue_retries_take_turns_in_an_outage(world):
     assert max(message["deliveries"] for message in crew.attempts_of()) == 2
 
 
+@pytest.mark.parametrize("restarts", [0, 1, 3])
+@pytest.mark.parametrize("key", [None, "tenant"])
+def test_overdue_retries_take_turns_after_a_restart_too(world, restarts, key):
+    queue = world.queue(protect=True, outage_seconds=30, max_retries=8, backoff=ONE_SECOND)
+    fill(queue, 60, **({"key": key} if key else {}))
+    crew = Crew(world, queue, "a", slots=20, succeeds=lambda *_: False)
+    crew.work(100)
+    for _ in range(restarts):
+        crew.rest(0)
+        world.client.close()
+        world.server.restart(kill=True)
+        crew.work(40)
+    crew.work(60)
+    assert queue.counts()["dead"] == 0
+    recover(crew)
+    assert queue.counts()["succeeded"] == 60
+
+
 def test_a_lone_message_is_probed_every_390_seconds(world):
     queue = world.queue(protect=True, backoff=ONE_SECOND)
     queue.enqueue("good")
