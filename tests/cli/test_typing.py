@@ -117,6 +117,13 @@ def test_abbreviations_of_old_options_stay(cli):
     assert "--follow needs a folder" in cli.run("backup", "-", "--foll").stderr
 
 
+def test_abbreviations_of_init_and_serve_stay(cli, tmp_path):
+    """They were unique before --heartbeat and --cluster."""
+    assert [cli.run(command, "--he").returncode for command in ("init", "serve")] == [0, 0]
+    assert cli.run("init", tmp_path / "site", "--c", "json:http://127.0.0.1:9/").returncode == 0
+    assert "chat = json:http://127.0.0.1:9/" in (tmp_path / "site/nixie.conf").read_text()
+
+
 # -- values ---------------------------------------------------------------------------------------------------------------
 
 PAYLOAD = '{"image": "p552.png"}'

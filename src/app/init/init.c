@@ -107,6 +107,9 @@ static bool read_arguments(struct init *n, int argc, char **argv) {
         {"kafka-properties", required_argument, NULL, FIRST_TEXT + 9},
         {"system", no_argument, NULL, 's'},
         {"help", no_argument, NULL, 'h'},
+        /* These abbreviations were unique in release 0.10. */
+        {"c", required_argument, NULL, FIRST_TEXT + 1},
+        {"he", no_argument, NULL, 'h'},
         {0}};
     opterr = 0;
     for (int found; (found = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
