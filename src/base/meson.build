@@ -39,6 +39,7 @@ core_sources += files(
   'secrets.c',
   'setting.c',
   'settings_file.c',
+  'shell.c',
   'system_memory.c',
   'time_budget.c',
   'time_zone.cc',

@@ -1,6 +1,7 @@
 /* Builds the texts of findings, and lists the checks that doctor_check_queue runs. Internal to src/doctor/. */
 #pragma once
 
+#include "base/shell.h"
 #include "base/number.h"
 #include "doctor/doctor.h"
 #include "model/policy/alert.h"
@@ -61,7 +62,7 @@ static inline void put_count(struct buf *out, uint64_t n, const char *thing) {
 /* nixie COMMAND QUEUE, and what follows */
 static inline void fix_command(struct check *c, const char *command, const char *after) {
     buf_printf(&c->fix, "nixie %s ", command);
-    doctor_put_argument(&c->fix, c->q->name);
+    shell_put_argument(&c->fix, c->q->name);
     buf_add_str(&c->fix, after);
 }
 

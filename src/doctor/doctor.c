@@ -1,5 +1,6 @@
 #include "doctor/doctor.h"
 
+#include "base/shell.h"
 #include "doctor/check.h"
 #include "doctor/push.h"
 #include "doctor/slowdown.h"
@@ -23,33 +24,9 @@ int severity_parse(struct span name) {
     return -1;
 }
 
-static bool is_plain(uint8_t c) {
-    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           strchr("._-/:+@%", c) != NULL;
-}
-
-/* A name as an argument of a shell. */
-void doctor_put_argument(struct buf *out, struct span name) {
-    bool is_bare = name.n > 0 && name.p[0] != '-';
-    for (size_t i = 0; i < name.n; i++)
-        is_bare &= name.p[i] != '\0' && is_plain(name.p[i]);
-    if (is_bare) {
-        buf_add_span(out, name);
-        return;
-    }
-    buf_add_byte(out, '\'');
-    for (size_t i = 0; i < name.n; i++) {
-        if (name.p[i] == '\'')
-            buf_add_str(out, "'\\''");
-        else
-            buf_add_byte(out, name.p[i]);
-    }
-    buf_add_byte(out, '\'');
-}
-
 void doctor_put_dismissible_fix(struct buf *out, const char *fix, struct span queue) {
     buf_printf(out, "%s. If this is intended: nixie dismiss ", fix);
-    doctor_put_argument(out, queue);
+    shell_put_argument(out, queue);
 }
 
 void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void *ctx) {

@@ -135,8 +135,6 @@ struct doctor_queue {
     const struct doctor_state *state; /* NULL: only its policy is known */
 };
 
-/* Appends a name as one argument of a shell command. */
-void doctor_put_argument(struct buf *out, struct span name);
 /* Appends the fix for a queue's unseen failures, and the command that dismisses their notice. */
 void doctor_put_dismissible_fix(struct buf *out, const char *fix, struct span queue);
 

@@ -1,6 +1,7 @@
 #include "doctor/parked.h"
 
 #include "base/number.h"
+#include "base/shell.h"
 #include "model/dialect/text.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/told.h"
@@ -36,7 +37,7 @@ void doctor_check_parked(const struct doctor_parked *p, doctor_found *found, voi
                number_grouped(p->count).text);
     buf_add_str(&fix, is_declared ? "nixie queues "
                                   : "if consumers put failed messages here: nixie queues ");
-    doctor_put_argument(&fix, p->queue);
+    shell_put_argument(&fix, p->queue);
     buf_add_str(&fix, p->is_error_queue ? " --adopt" : " --set error_queue=true --adopt");
     const struct finding f = {.code = p->is_error_queue ? "D171" : "D170",
                               .severity = SEVERITY_INFO,

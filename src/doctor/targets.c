@@ -1,4 +1,5 @@
 /* The doctor's checks of the queues that receive dead letters and redrives. */
+#include "base/shell.h"
 #include "doctor/check.h"
 
 #include <inttypes.h>
@@ -12,7 +13,7 @@ void doctor_check_target(struct check *c) {
         put_text(&c->fact, "its dead_target ", target,
                  " does not exist: dead letters stay in this queue");
         buf_add_str(&c->fix, "echo '{}' | nixie queues ");
-        doctor_put_argument(&c->fix, target);
+        shell_put_argument(&c->fix, target);
         buf_add_str(&c->fix, " --put -");
         break;
     case TARGET_REFUSES:
@@ -29,7 +30,7 @@ void doctor_check_target(struct check *c) {
     case TARGET_PAUSED:
         put_text(&c->fact, "its dead_target ", target, " is paused: dead letters accumulate there");
         buf_add_str(&c->fix, "nixie resume ");
-        doctor_put_argument(&c->fix, target);
+        shell_put_argument(&c->fix, target);
         tell(c, "D15", SEVERITY_WARN);
         return;
     }
@@ -45,7 +46,7 @@ void doctor_check_redrive(struct check *c, const struct doctor_redrive *r) {
         buf_printf(&c->fix, "nixie jobs %" PRIu32 " --cancel", r->number);
     } else {
         buf_add_str(&c->fix, "nixie resume ");
-        doctor_put_argument(&c->fix, r->to);
+        shell_put_argument(&c->fix, r->to);
     }
     tell(c, "D15", SEVERITY_WARN);
 }

@@ -1,6 +1,7 @@
 #include "health/incident_text.h"
 
 #include "base/duration.h"
+#include "base/shell.h"
 #include "diagnosis/fingerprint/fingerprint.h"
 
 #include <inttypes.h>
@@ -206,7 +207,9 @@ void incident_describe(const struct incident_view *v, struct buf *out) {
 /* -- the next step ----------------------------------------------------------------------------- */
 
 static void add_command(const char *name, struct span argument, const char *rest, struct buf *out) {
-    buf_printf(out, "`nixie %s %.*s%s`", name, (int)argument.n, (const char *)argument.p, rest);
+    buf_printf(out, "`nixie %s ", name);
+    shell_put_argument(out, argument);
+    buf_printf(out, "%s`", rest);
 }
 
 static void add_fix(const struct incident_view *v, const char *key, struct buf *out) {
@@ -247,8 +250,9 @@ static void add_deletion_step(const struct incident_view *v, struct buf *out) {
 }
 
 static void add_redrive(const struct incident_view *v, const char *key, struct buf *out) {
-    buf_printf(out, ", and redrive the letters with `nixie redrive %.*s group:%s`", (int)v->queue.n,
-               (const char *)v->queue.p, key);
+    buf_add_str(out, ", and redrive the letters with `nixie redrive ");
+    shell_put_argument(out, v->queue);
+    buf_printf(out, " group:%s`", key);
 }
 
 static void add_acknowledgement(const struct incident_view *v, const char *key, struct buf *out) {
@@ -294,6 +298,12 @@ static void add_unattended_step(const struct incident_view *v, const char *key, 
     add_mute(key, out);
 }
 
+static void add_inspection(struct span queue, uint64_t run, struct buf *out) {
+    buf_add_str(out, "inspect the run with `nixie show ");
+    shell_put_argument(out, queue);
+    buf_printf(out, " %" PRIu64 "`", run);
+}
+
 static void add_schedule_step(const struct incident_view *v, const char *key, struct buf *out) {
     const struct schedule_fault *fault = &v->schedule;
     if (fault->kind == SCHEDULE_LACKS_ZONE)
@@ -301,8 +311,7 @@ static void add_schedule_step(const struct incident_view *v, const char *key, st
     else if (v->cause != 0)
         add_fix(v, key, out);
     else if (fault->message_id != 0)
-        buf_printf(out, "inspect the run with `nixie show %.*s %" PRIu64 "`", (int)v->queue.n,
-                   (const char *)v->queue.p, fault->message_id);
+        add_inspection(v->queue, fault->message_id, out);
     else if (fault->kind == SCHEDULE_OVERDUE)
         buf_add_str(out, "make room in the queue or on the server");
     else

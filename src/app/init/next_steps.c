@@ -2,7 +2,7 @@
 
 #include "app/init/lines.h"
 #include "app/init/system.h"
-#include "doctor/doctor.h"
+#include "base/shell.h"
 #include "net/tls.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@ static void print_command(const char *text, const char *const words[]) {
     buf_init(&line, SIZE_MAX);
     for (; *text != '\0'; text++) {
         if (*text == '%')
-            doctor_put_argument(&line, span_str(*words++));
+            shell_put_argument(&line, span_str(*words++));
         else
             buf_add_byte(&line, (uint8_t)*text);
     }

@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "base/json_member.h"
+#include "base/shell.h"
 #include "cli/input.h"
 #include "cli/text.h"
-#include "doctor/doctor.h"
 #include "model/filter/filter.h"
 
 #include <stdio.h>
@@ -229,7 +229,7 @@ bool subject_note_ambiguous(const struct subject *s, struct remote *r, bool is_e
             &text,
             "%s: %s%lld dead letter%s of ambiguous origin may have failed here; see nixie groups ",
             s->queue, bound, (long long)letters, letters == 1 ? "" : "s");
-        doctor_put_argument(&text, buf_span(&name));
+        shell_put_argument(&text, buf_span(&name));
         if (is_error)
             cli_error(r->cli, "%.*s", (int)text.n, (const char *)text.p);
         else

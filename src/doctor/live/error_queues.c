@@ -1,6 +1,7 @@
 #include "doctor/live/error_queues.h"
 
 #include "base/json_member.h"
+#include "base/shell.h"
 #include "engine/ambiguous.h"
 #include "engine/masking.h"
 #include "engine/messages.h"
@@ -130,10 +131,10 @@ static void report_mapping(struct doctor_round *d, struct span name, const struc
     else if (s->lacks_origin && s->handlers.count > 0)
         buf_add_str(&fix, "name the queue of each handler: ");
     buf_add_str(&fix, "nixie queues ");
-    doctor_put_argument(&fix, name);
+    shell_put_argument(&fix, name);
     if (has_proposal) {
         buf_add_str(&fix, " --set ");
-        doctor_put_argument(&fix, buf_span(&setting));
+        shell_put_argument(&fix, buf_span(&setting));
     }
     buf_add_str(&fix, " --adopt");
     const struct finding f = {.code = "D172",

@@ -1,5 +1,6 @@
 """A pager in the format json has PagerDuty's life cycle: one key for each problem, and one recovery that resolves it."""
 import hmac
+import shlex
 
 import pytest
 
@@ -215,3 +216,11 @@ def test_late_queues_share_a_key_only_for_the_same_error_or_reason(new_site):
     site.fail("dying", "OSError")
     site.run(MINUTE, MINUTE)
     assert queues_by_key(site) == [["absent1", "absent2"], ["bug"], ["database1", "database2", "dying"], ["hung"], ["paused"]]
+
+
+def test_the_commands_of_a_page_quote_the_name_of_the_queue(new_site):
+    site, name = new_site(settings="default.objectives.triage_seconds = 1d\n"), "it's $HOME; id"
+    fail_in(site, **{name: "KeyError"})
+    [page] = site.pages()
+    [redrive] = [command for command in page["incident"]["next_step"].split("`") if command.startswith("nixie redrive")]
+    assert shlex.split(redrive)[2] == name
