@@ -9,6 +9,8 @@
 
 #include <assert.h>
 
+enum { LONG_DELAY_MS = 15 * 60 * 1000 };
+
 enum set slot_set(const struct slot *s) {
     switch ((enum state)s->state) {
     case STATE_PENDING:
@@ -275,6 +277,14 @@ static void count_delayed(struct queue *q, const struct slot *s, int64_t n) {
     }
 }
 
+bool slot_awaits_long_delay(const struct engine_state *st, const struct slot *s) {
+    if (!s->is_resent || !is_scheduled(st, s, slot_set(s)))
+        return false;
+    const struct letter *l = slot_letter(st, s);
+    return l != NULL && l->job_part == JOB_PART_OPEN && tries_of(st, s) == 0 &&
+           slot_extra(st, s)->next_at - (int64_t)s->updated_at > LONG_DELAY_MS;
+}
+
 static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
@@ -284,6 +294,8 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     footprint_add(&st->footprint, st, s);
     q->held += set == SET_HELD;
     q->scheduled += is_scheduled(st, s, set);
+    if (slot_awaits_long_delay(st, s))
+        job_of_record(st, slot_letter(st, s)->job)->delayed++;
     if (set == SET_READY) {
         q->ready++;
         q->ready_bytes += s->payload_bytes;
@@ -318,6 +330,8 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
 static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
+    if (slot_awaits_long_delay(st, s))
+        job_of_record(st, slot_letter(st, s)->job)->delayed--;
     set_remove(st, q, set, i);
     if (s->is_suspended)
         suspended_remove(st, i);

@@ -47,3 +47,6 @@ void slot_set_held(struct engine_state *st, uint32_t i, bool held);
 
 /* True if the message was delivered from its queue, and waits for the time of its next delivery. */
 bool slot_is_delayed(const struct engine_state *st, const struct slot *s);
+/* True for a redriven letter that is not due for over 15 minutes from its sending, such as an outbox row with a delay. Its job does not
+ * wait for it before it sends others. */
+bool slot_awaits_long_delay(const struct engine_state *st, const struct slot *s);

@@ -293,9 +293,10 @@ struct job {
     bool is_loaded;                /* `order` is complete as far as selection went */
     struct letter_place loaded_to; /* how far the search for them has come */
     struct filter *filter;         /* NULL: not parsed yet, or all */
-    int64_t due_ns;  /* rate: when the next letter is due, nanoseconds since the epoch */
-    uint64_t full;   /* number of the queue that has no room for the next letter, 0 = none */
-    int64_t held_at; /* the last time that a pause of a destination held it */
+    int64_t due_ns;   /* rate: when the next letter is due, nanoseconds since the epoch */
+    uint64_t full;    /* number of the queue that has no room for the next letter, 0 = none */
+    int64_t held_at;  /* the last time that a pause of a destination held it */
+    uint64_t delayed; /* its open letters with slot_awaits_long_delay */
     struct job_recent recent;
     struct job_sending sending;
     struct job_window window;

@@ -1,9 +1,11 @@
 #include "model/outbox/row.h"
 
+#include "base/json_member.h"
 #include "base/le.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "model/metadata/message_json.h"
+#include "model/uid.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -96,6 +98,19 @@ void outbox_row_release(struct outbox_row *row) {
     json_free(row->json);
     buf_release(&row->decoded);
     buf_release(&row->error);
+}
+
+void outbox_row_write_uid_header(const struct outbox_row *row, struct buf *out) {
+    struct span uid = member_text(row->json, "uid");
+    if (!uid_is_valid(uid))
+        uid = member_text(json_get(row->json, "headers"), UID_HEADER);
+    if (!uid_is_valid(uid))
+        return;
+    struct json_writer w;
+    json_writer_init(&w, out);
+    buf_add_str(out, "{\"" UID_HEADER "\":");
+    json_put_string(&w, uid);
+    buf_add_byte(out, '}');
 }
 
 bool outbox_queue_name_is_valid(struct span name) {

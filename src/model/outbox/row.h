@@ -43,6 +43,9 @@ void outbox_row_release(struct outbox_row *row);
 void outbox_row_reject(struct outbox_row *row, const char *error_class, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Appends headers with only the row's uid, if its text is a JSON object with a valid one. The rest of the message may be invalid. */
+void outbox_row_write_uid_header(const struct outbox_row *row, struct buf *out);
+
 bool outbox_queue_name_is_valid(struct span name);
 
 /* The part of a delay that remains now. */

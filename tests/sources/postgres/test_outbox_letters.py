@@ -208,3 +208,23 @@ def test_an_operator_needs_access_to_the_queue_that_gets_the_row(open_shop):
     operator.queue("shop").edit(letter, payload=json.dumps(FULL), topic="orders-other", expect=403)
     assert operator.post("/redrives", {"queue": "shop", "all": True, "topic": "orders-other"}).status == 403
     operator.queue("shop").edit(letter, payload=json.dumps(FULL))
+
+
+@pytest.mark.parametrize("adaptive", [False, True])
+@pytest.mark.parametrize("delayed", ["n % 2 = 0", "n <= 250"])
+def test_rows_with_a_long_delay_do_not_hold_up_a_redrive(shop, adaptive, delayed):
+    def work():
+        while messages := mails.claim_many(100):
+            mails.settle([{"id": message["id"], "action": "succeed"} for message in messages])
+        return mails.counts()["succeeded"] + mails.counts()["pending"] == 300 and mails.counts()["ready"] == 0
+
+    mails = shop.queue("mails")
+    mails.put()
+    shop.database.execute("INSERT INTO nixie_outbox (queue, message) SELECT 'mails', json_build_object('payload', n::text, "
+                          f"'delay_seconds', CASE WHEN {delayed} THEN 259200 ELSE 0 END) FROM generate_series(1, 300) n")
+    shop.database.wait_until_empty()
+    shop.add(allow=["mails"])
+    job = shop.client.post("/redrives", {"queue": "shop", "all": True, "adaptive": adaptive}).headers["Location"]
+    eventually(work)
+    shop.server.restart()
+    assert shop.client.get(job).json["remaining"] == 0 and shop.queue("mails").counts()["succeeded"] in (150, 50)

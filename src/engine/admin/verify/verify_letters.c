@@ -20,13 +20,14 @@ bool complain(const struct complaint *c, const char *format, ...) {
 /* What the letters say, by place of the group, and by place of the job. */
 struct recount {
     uint64_t *count, *open, *discarded;
-    uint64_t *remaining, *job_open;
+    uint64_t *remaining, *job_open, *job_delayed;
 };
 
 static void count_job(const struct engine *e, struct recount *r, const struct letter *l) {
     for (uint32_t i = 0; i < e->st.job_count; i++)
         if (e->st.jobs[i]->number == l->job) {
             r->remaining[i] += l->job_part == JOB_PART_REMAINING;
+            r->job_delayed[i] += slot_awaits_long_delay(&e->st, slot_at(&e->st, l->slot));
             r->job_open[i] += l->job_part == JOB_PART_OPEN &&
                               slot_represents_fan_out(&e->st, slot_at(&e->st, l->slot));
         }
@@ -170,7 +171,7 @@ static bool verify_jobs(const struct engine *e, const struct recount *r,
     for (uint32_t i = 0; i < e->st.job_count; i++) {
         const struct job *j = e->st.jobs[i];
         const struct job_counts *n = &j->image.counts;
-        if (!job_counts_hold(n))
+        if (!job_counts_hold(n) || r->job_delayed[i] != j->delayed)
             return complain(c, "the counts of job %u do not add up", j->number);
         if (r->job_open[i] != n->open)
             return complain(c, "job %u counts %llu open letters of %llu", j->number,
@@ -185,12 +186,13 @@ static bool verify_jobs(const struct engine *e, const struct recount *r,
 
 bool verify_letters(const struct engine *e, const struct complaint *c) {
     size_t groups = e->st.group_count + 1, jobs = e->st.job_count + 1;
-    uint64_t *memory = mem_alloc((3 * groups + 2 * jobs) * sizeof *memory);
+    uint64_t *memory = mem_alloc((3 * groups + 3 * jobs) * sizeof *memory);
     struct recount r = {.count = memory,
                         .open = memory + groups,
                         .discarded = memory + 2 * groups,
                         .remaining = memory + 3 * groups,
-                        .job_open = memory + 3 * groups + jobs};
+                        .job_open = memory + 3 * groups + jobs,
+                        .job_delayed = memory + 3 * groups + 2 * jobs};
     bool holds = count_all(e, &r, c) && verify_groups(e, &r, c) && verify_moved(e, c) &&
                  verify_retries(e, c) && verify_jobs(e, &r, c);
     free(memory);

@@ -67,7 +67,7 @@ struct job_decision job_next(const struct engine *e, const struct job *j, enum j
         .stop_if_ppm = r->stop_if_ppm,
         .remaining = r->counts.remaining,
         .open = r->counts.open,
-        .stalled = j->sending.stalled,
+        .stalled = pacing_set_aside(j),
         .awaited = pacing_awaited(j),
         .share = job_failure_share(e, j),
         .recent = block_share(j, is_settled),

@@ -80,7 +80,7 @@ void destination_note_progress(struct job *j, struct span name) {
         d->has_progress = true;
 }
 
-/* A parked letter does not wait for a consumer. */
+/* A parked or delayed letter does not wait for a consumer. */
 static bool all_await_consumer(const struct engine_state *st, const struct job *j,
                                const struct job_destination *d) {
     const uint64_t *ids = (const void *)d->ids.p;
@@ -88,7 +88,8 @@ static bool all_await_consumer(const struct engine_state *st, const struct job *
         const uint32_t slot = slot_find(st, ids[i]);
         const struct letter *l = slot ? slot_letter(st, slot_at(st, slot)) : NULL;
         if (!l || l->job != j->number || l->job_part != JOB_PART_OPEN ||
-            slot_set(slot_at(st, slot)) == SET_PARKED)
+            slot_set(slot_at(st, slot)) == SET_PARKED ||
+            slot_awaits_long_delay(st, slot_at(st, slot)))
             return false;
     }
     return true;

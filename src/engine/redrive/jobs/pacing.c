@@ -55,9 +55,13 @@ void pacing_restart(struct job *j, struct record_job *r) {
     j->recent = (struct job_recent){0};
 }
 
+uint64_t pacing_set_aside(const struct job *j) {
+    return j->sending.stalled + j->delayed;
+}
+
 uint64_t pacing_awaited(const struct job *j) {
     const uint64_t open = j->image.counts.open;
-    return open - MIN(open, j->sending.stalled + j->sending.consumed);
+    return open - MIN(open, pacing_set_aside(j) + j->sending.consumed);
 }
 
 static const struct queue *destination_of(const struct engine *e, const struct job *j) {
@@ -80,7 +84,7 @@ bool job_is_parked(const struct engine *e, const struct job *j) {
 
 bool job_sample_is_settled(const struct engine *e, const struct job *j) {
     const struct record_job *r = &j->image;
-    return r->counts.open == 0 ||
+    return r->counts.open <= j->delayed ||
            (r->counts.died_again > 0 && job_outcomes(r) > 0 && job_is_parked(e, j));
 }
 
@@ -175,7 +179,7 @@ struct failure_share job_failure_share(const struct engine *e, const struct job 
     const uint64_t failed = r->counts.died_again - r->died_before + j->sending.suspects;
     const bool awaits_sample = job_is_sampling(r) && !job_sample_is_settled(e, j);
     uint64_t open = awaits_sample || r->is_outbound ? r->counts.open : 0;
-    open -= MIN(open, j->sending.stalled);
+    open -= MIN(open, pacing_set_aside(j));
     /* From a broker, failures return long before successes are known. */
     if (r->is_outbound && !job_is_sampling(r)) {
         const uint64_t younger =
@@ -333,9 +337,10 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
         v->estimated_ms = MAX(ms, time_at_rate_ms(r->counts.remaining, r->rate_milli));
 
     const enum job_action action = job_next(e, j, JOB_EVENT_STEP).action;
-    const bool is_blocked =
-        r->counts.remaining == 0 || j->sending.stalled > 0 || action == JOB_DO_AWAIT_OUTCOMES ||
-        (is_running ? v->window > 0 && r->counts.open >= v->window : trial_unsent(j) == 0);
+    const bool is_blocked = r->counts.remaining == 0 || j->sending.stalled > 0 ||
+                            action == JOB_DO_AWAIT_OUTCOMES ||
+                            (is_running ? v->window > 0 && r->counts.open >= v->window + j->delayed
+                                        : trial_unsent(j) == 0);
     if (action == JOB_DO_AWAIT_RESUME) {
         v->waiting_for = span_str(DESTINATION_PAUSED);
         v->estimated_ms = 0;

@@ -13,7 +13,7 @@ bool job_is_adaptive(const struct record_job *r);
 bool job_is_paced(const struct record_job *r);
 /* True until the first sample has passed, and during a later one. */
 bool job_is_sampling(const struct record_job *r);
-/* True if its sent letters have their outcomes, except those that are parked after one has died again. */
+/* True if its sent letters have their outcomes, except those with a long delay, and those that are parked after one has died again. */
 bool job_sample_is_settled(const struct engine *e, const struct job *j);
 /* True if all resent messages in the job's destinations are parked, so that none of its open letters can get an outcome. */
 bool job_is_parked(const struct engine *e, const struct job *j);
@@ -24,7 +24,9 @@ bool job_sample_is_blocked(const struct engine *e, const struct job *j);
 void pacing_start(struct job *j, int64_t now);
 /* Forgets the window and the recent outcomes, and resets the share of failures in `r`, the job's next image. */
 void pacing_restart(struct job *j, struct record_job *r);
-/* The open letters, without those that are stalled or known to be consumed. */
+/* The open letters whose outcome is far off, because their destination is stalled or they have a long delay. */
+uint64_t pacing_set_aside(const struct job *j);
+/* The open letters, without those that are set aside or known to be consumed. */
 uint64_t pacing_awaited(const struct job *j);
 /* True if the sample must not pass before all its letters have an outcome. */
 bool pacing_needs_all_outcomes(const struct engine *e, const struct job *j);

@@ -23,6 +23,7 @@
     (((rows) / RECEIPT_PAGE_ROWS + 2) *                                                            \
      log_record_bytes(RECORD_SOURCE_META_BYTES + LIMIT_QUEUE_NAME, sizeof(struct receipt_page)))
 #define LETTER_ROOM (UNROUTABLE_ROOM + 6 * SOURCE_ORIGIN_TEXT_MAX) /* without the content */
+#define UID_HEADER_ROOM (6 * LIMIT_UID + 32) /* as JSON, with every byte escaped */
 
 struct step {
     struct engine *engine;
@@ -96,7 +97,7 @@ static enum err prepare_queue(const struct step *s, struct outbox_row *row) {
     }
     if (!source_allows(source_definition(e, s->name), row->queue)) {
         outbox_row_reject(row, "QueueNotAllowed",
-                          "the queue %.*s matches none of the source's `allow` patterns",
+                          "the queue %.*s matches none of the source's allow patterns",
                           (int)row->queue.n, (const char *)row->queue.p);
         return OK;
     }
@@ -165,8 +166,8 @@ static enum err decide(struct step *s, size_t index) {
     *outcome = row->error_class == NULL ? OUTBOX_ENQUEUED : OUTBOX_DEAD_LETTER;
     if (*outcome == OUTBOX_DEAD_LETTER)
         s->letter_bytes +=
-            LETTER_ROOM +
-            (letter_is_parsed(s->engine, row) ? content_bytes(&row->message) : row->text.n);
+            LETTER_ROOM + (letter_is_parsed(s->engine, row) ? content_bytes(&row->message)
+                                                            : row->text.n + UID_HEADER_ROOM);
     return err;
 }
 
@@ -194,8 +195,12 @@ static void pack_origin(const struct step *s, const struct outbox_row *row, bool
 static void write_letter(const struct step *s, const struct outbox_row *row) {
     struct engine *e = s->engine;
     const bool is_parsed = letter_is_parsed(e, row);
-    struct message_new content =
-        is_parsed ? row->message : (struct message_new){.payload = row->text};
+    struct message_new content = row->message;
+    struct buf uid_header = {.max = SIZE_MAX};
+    if (!is_parsed) { /* without its uid, a lookup would show the outcome of an earlier job */
+        outbox_row_write_uid_header(row, &uid_header);
+        content = (struct message_new){.payload = row->text, .headers = buf_span(&uid_header)};
+    }
     content.delay_ms = content.ttl_ms = 0;
     struct record_message m;
     message_for(e, queue_in_use(&e->st, s->name), s->now, &content, &m);
@@ -218,6 +223,7 @@ static void write_letter(const struct step *s, const struct outbox_row *row) {
     log_frame_end(e->log);
     buf_release(&error);
     buf_release(&provenance);
+    buf_release(&uid_header);
 }
 
 static void write_row(const struct step *s, size_t index) {

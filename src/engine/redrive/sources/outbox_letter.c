@@ -1,8 +1,10 @@
 #include "engine/redrive/sources/outbox_letter.h"
 
+#include "base/json_member.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/store/damage.h"
 #include "engine/store/source_records.h"
+#include "model/uid.h"
 
 #include <sys/param.h>
 
@@ -29,8 +31,18 @@ const char *outbox_letter_refusal(struct engine *e, const struct slot *s, struct
     return NULL;
 }
 
+/* The letter repeats the row's uid as a header. */
+static bool has_other_headers(struct span headers) {
+    if (headers.n == 0)
+        return false;
+    struct json *object = json_parse_stored(headers);
+    const bool has_others = json_count(object) > (json_get(object, UID_HEADER) != NULL ? 1U : 0U);
+    json_free(object);
+    return has_others;
+}
+
 static const char *parse_payload(struct record_message *m, struct outbox_row *row) {
-    if (m->headers.n > 0 && !span_equal_str(m->headers, "{}"))
+    if (has_other_headers(m->headers))
         return "the letter's payload is the whole message, so its headers belong in that JSON";
     row->text = m->payload;
     outbox_row_parse(row, SIZE_MAX);
