@@ -2,7 +2,9 @@
 
 #include "base/clock.h"
 #include "doctor/check.h"
+#include "engine/health.h"
 #include "push/push.h"
+#include "service/service.h"
 
 #include <stdlib.h>
 
@@ -27,6 +29,9 @@ struct counted_endpoint {
 };
 
 struct census {
+    const struct engine *engine;
+    const struct server_alerting *alerting;
+    int64_t now;
     int64_t at; /* now, or the start of the open problem, so that time alone does not end it */
     bool is_open;
     struct buf endpoints; /* of struct counted_endpoint */
@@ -43,6 +48,18 @@ static bool has_lasted(const struct census *c, const struct endpoint_times *t) {
            c->at - t->failing_since >= (was_dormant(t) ? DORMANT_FAILING_MS : FAILING_MS);
 }
 
+/* The start of the harm for which the queue is missing an objective, or 0. */
+static int64_t missing_objective_since(const struct census *c, struct span queue) {
+    const struct server_alerting *a = c->alerting;
+    const struct incident_list list = engine_incidents(c->engine, queue);
+    if (list.count == 0 || (a->alerts != NULL && a->is_snoozed(a->alerts, queue, c->now)))
+        return 0;
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
+        if (x->is_active && (x->kind == INCIDENT_LATE || x->kind == INCIDENT_DYING))
+            return x->harm.first_at;
+    return 0;
+}
+
 static void count_endpoint(void *ctx, struct span queue, const struct endpoint_history *h) {
     struct census *c = ctx;
     const struct endpoint_times *t = &h->times;
@@ -50,11 +67,15 @@ static void count_endpoint(void *ctx, struct span queue, const struct endpoint_h
     struct counted_endpoint e = {.queue = queue, .error_class = h->error_class};
     if (t->succeeded_at == 0 || (t->failing_since != 0 && !is_recent))
         return;
-    if (t->failing_since == 0) {
-        e.at = is_recent ? TIME_NEVER : t->succeeded_at + SAME_BATCH_MS;
-    } else if (has_lasted(c, t)) {
+    const int64_t missing_since = missing_objective_since(c, queue);
+    if (t->failing_since != 0 && has_lasted(c, t)) {
         e.is_failing = true;
         e.at = t->failing_since;
+    } else if (missing_since != 0) {
+        e.is_failing = true;
+        e.at = missing_since;
+    } else if (t->failing_since == 0) {
+        e.at = is_recent ? TIME_NEVER : t->succeeded_at + SAME_BATCH_MS;
     } else if (!was_dormant(t)) {
         e.at = TIME_NEVER;
     } else {
@@ -102,18 +123,22 @@ static void report(const struct counted_endpoint *sorted, struct share share, do
     }
     buf_add_str(
         &c.fix,
-        "check this server's network, DNS and proxy, and recent changes of the events and secrets; "
+        "check this server's network, DNS, proxy and setting push, and recent changes of the events and secrets; "
         "nixie push QUEUE --test shows an endpoint's response");
     tell(&c, "D186", SEVERITY_CRITICAL);
     check_release(&c);
 }
 
-void external_endpoint_findings(const struct push *push, int64_t open_since, int64_t now,
+void external_endpoint_findings(struct service *s, const struct server_alerting *alerting,
                                 doctor_found *found, void *ctx) {
-    struct census c = {.at = open_since != 0 ? open_since : now,
+    const int64_t open_since = alerting->external_outage_since, now = service_now(s);
+    struct census c = {.engine = s->engine,
+                       .alerting = alerting,
+                       .now = now,
+                       .at = open_since != 0 ? open_since : now,
                        .is_open = open_since != 0,
                        .endpoints.max = SIZE_MAX};
-    push_visit_external(push, count_endpoint, &c);
+    push_visit_external(s->push, count_endpoint, &c);
     if (c.failing >= FAILING_MIN) {
         struct counted_endpoint *endpoints = (void *)c.endpoints.p;
         const size_t count = c.endpoints.n / sizeof *endpoints;

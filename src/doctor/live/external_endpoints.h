@@ -3,8 +3,7 @@
 
 #include "doctor/doctor.h"
 
-struct push;
+struct service;
 
-/* `open_since` is the start of the problem if that is open, and otherwise 0. */
-void external_endpoint_findings(const struct push *push, int64_t open_since, int64_t now,
+void external_endpoint_findings(struct service *s, const struct server_alerting *alerting,
                                 doctor_found *found, void *ctx);

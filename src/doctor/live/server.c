@@ -119,7 +119,7 @@ void server_all_findings(struct service *s, const struct log_identity *identity,
     check_guest(s, found, ctx);
     check_receivers(s, alerting, found, ctx);
     receiver_findings(&alerting, found, ctx);
-    external_endpoint_findings(s->push, alerting.external_outage_since, service_now(s), found, ctx);
+    external_endpoint_findings(s, &alerting, found, ctx);
     refusal_findings(s->loop, alerting.reload_error, found, ctx);
     clock_findings(s, found, ctx);
     resource_findings(s, 0, found, ctx);
@@ -148,7 +148,7 @@ void server_alert_findings(struct service *s, const struct log_identity *identit
     clock_alert_findings(s, found, ctx);
     token_alert_findings(s->engine, service_system_time(s), found, ctx);
     receiver_findings(&alerting, found, ctx);
-    external_endpoint_findings(s->push, alerting.external_outage_since, service_now(s), found, ctx);
+    external_endpoint_findings(s, &alerting, found, ctx);
     refusal_findings(s->loop, alerting.reload_error, found, ctx);
     struct source_status source;
     for (size_t i = 0; sources_status_at(s->sources, i, &source); i++)

@@ -168,6 +168,7 @@ void controller_note_end(struct engine *e, struct queue *q, const struct deliver
 }
 
 void controller_note_stored(struct engine *e, const struct slot *s, int64_t now) {
+    recovery_plan_probe(e, queue_at(&e->st, s->queue), now);
     if (!message_may_be_protected(e, s))
         return;
     struct delivery_end end =

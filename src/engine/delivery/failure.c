@@ -9,6 +9,7 @@
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/outcome.h"
 #include "engine/delivery/pushback.h"
+#include "engine/delivery/recovery.h"
 #include "engine/delivery/rejection.h"
 #include "engine/delivery/repeated_returns.h"
 #include "engine/delivery/reports/error_report.h"
@@ -216,6 +217,9 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     end.pushback = f->pushback;
     end.wait_ms = f->delay_min_ms;
     attempt.judgement = controller_judge(e, s, &end);
+    const int64_t attempt_at = recovery_end_probe(q, s, now);
+    if (attempt_at != 0)
+        attempt.judgement.excuse = EXCUSE_OUTAGE;
     const struct decision d = decide(e, s, attempt, &r);
     const enum reason reason = f->is_rejection ? REASON_REJECTED : d.reason;
     if (d.is_fatal || d.is_error || d.is_outage_sign)
@@ -228,7 +232,9 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
             (void)use_specific_error(e, s, true, &r.event);
         die_of_failure(e, &r, slot_find(&e->st, s->id), now, reason, f->is_generic);
     } else {
-        r.image.next_at = now + retry_delay_ms(e, q, f, rule, &d, is_probe);
+        r.image.next_at = attempt_at != 0 && d.excuse == EXCUSE_OUTAGE
+                              ? MAX(attempt_at, now + f->delay_min_ms)
+                              : now + retry_delay_ms(e, q, f, rule, &d, is_probe);
         r.image.is_retry = true;
         r.image.is_alone |= is_isolated_by_returns(e, s, now, f, d.excuse);
         emit_retry(e, &r, attempt.judgement, d.excuse);
@@ -237,7 +243,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     }
     if (d.is_error)
         failing_note(&e->st, q, s->id, r.image.first_failed_at);
-    end.is_for_breaker = d.is_outage_sign;
+    end.is_for_breaker = d.is_outage_sign && attempt_at == 0; /* or one bad message would open it */
     end.excuse = d.excuse;
     controller_note_end(e, q, &end);
 }

@@ -18,6 +18,9 @@ struct recovery {
     int64_t from, until; /* until: 0 = none */
     bool is_evident;
     uint64_t cursor; /* an arrival */
+    /* The retry that was made due as a probe, and the time of its next attempt: */
+    uint64_t probe_id;
+    int64_t attempt_at;
 };
 
 /* The verdict on a queue's failures, with the sums over its causes (inspect/causes/failing.h). */

@@ -265,3 +265,28 @@ def test_removing_the_failing_endpoints_ends_the_problem(site, customers):
     site.client.queue("c0").delete(discard=True)
     site.run(2, 2 * MINUTE, 2 * MINUTE)
     assert states(site) == [PAGE, RECOVERY]
+
+
+@pytest.mark.parametrize(("affected", "pages"), [(3, [PAGE]), (2, [])])
+def test_endpoints_that_reject_only_some_events_count_once_those_are_late(site, customers, affected, pages):
+    some = customers(5, backoff={"kind": "fixed", "base_seconds": DAY})
+    for _ in range(8):
+        some.answer(400, range(affected))
+        some.send()
+        some.answer(200, range(5))
+        some.send()
+        assert states(site) == [] or site.seconds >= HOUR
+        site.run(10 * MINUTE)
+    assert states(site) == pages
+
+
+@pytest.mark.parametrize("is_snoozed", [False, True])
+def test_a_server_that_makes_no_calls_pages(site, customers, is_snoozed):
+    some = customers(3)
+    some.send()
+    reload(site.server, site.config, site.config.read_text() + "push = off\n")
+    for i in range(3 * is_snoozed):
+        assert run("snooze", f"c{i}", "1d", env=server_env(site.server)).returncode == 0
+    some.send()
+    site.run(HOUR, MINUTE, MINUTE)
+    assert states(site) == [PAGE] * (not is_snoozed)

@@ -158,3 +158,46 @@ def test_a_rejected_event_keeps_its_backoff_while_others_succeed(webhook):
         webhook.step(seconds)
         webhook.step(1, 200)
     assert [message["deliveries"] for message in webhook.queue.all(status="pending")] == [3]
+
+
+def blocked(webhook, status=200, **policy):
+    """An event fails, and another waits behind it."""
+    webhook.put(order="block", **policy)
+    webhook.step(0, 200)
+    webhook.outage = 500
+    first, _ = webhook.queue.batch([{"payload": str(each), "key": "k"} for each in (status, 200)])["ids"]
+    return first
+
+
+@pytest.mark.parametrize("protect", [False, True])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_ordered_queue_resumes_soon_after_a_long_outage(webhook, protect, restarts):
+    blocked(webhook, **({"protect": True} if protect else {}))
+    for _ in range(12 * 12):
+        webhook.step(300)
+    if restarts:
+        webhook.queue.client.close()
+        webhook.queue.client.server.restart()
+    webhook.outage = None
+    for _ in range(9):
+        webhook.step(300)
+    assert webhook.queue.counts()["pending"] == 0 and webhook.queue.counts()["dead"] == 0
+
+
+def test_probes_neither_hasten_nor_prevent_the_death_of_a_bad_event(webhook):
+    first = blocked(webhook, 400)
+    webhook.outage = None
+    while not webhook.queue.counts()["dead"]:
+        webhook.step(900)
+        assert webhook.seconds < 80 * 3600
+    assert webhook.seconds > 37 * 3600 and webhook.openings() == 0
+    assert webhook.queue.client.get(f"{webhook.queue.path}/messages/{first}").json["retry_count"] == 10
+
+
+@pytest.mark.parametrize("policy", [{"max_deliveries": 50}, {"backoff": {"kind": "exponential", "base_seconds": 5, "factor": 50}}])
+def test_a_declared_limit_or_backoff_gets_no_probes(webhook, policy):
+    first = blocked(webhook, **policy)
+    for _ in range(36):
+        webhook.step(300)
+    message = webhook.queue.client.get(f"{webhook.queue.path}/messages/{first}").json
+    assert message["deliveries"] == message["retry_count"]
