@@ -7,6 +7,7 @@
 #include "sources/runner/sources.h"
 
 #define JOINABLE_MS 300000
+#define SAME_OUTAGE_MS_MAX (24 * 3600 * 1000)
 
 bool incident_belongs_to(const struct incident *incident, const struct watch *w, size_t i) {
     return incident->kind == w->alerts->items[i].kind &&
@@ -47,15 +48,25 @@ static struct error_set errors_of(const struct watch *w, enum alert_kind kind,
     return errors;
 }
 
-static bool is_joinable(const struct incident *incident, uint64_t error, struct engine *e,
-                        int64_t now) {
-    bool has_error = false;
+static bool has_error(const struct incident *incident, uint64_t error) {
+    bool is_found = false;
     for (size_t n = 0; n < ALERT_CAUSES_SHOWN; n++)
-        has_error |= incident->errors.hashes[n] == error;
+        is_found |= incident->errors.hashes[n] == error;
+    return is_found;
+}
+
+static bool is_joinable(const struct incident *incident, struct engine *e, int64_t now) {
     /* After a merge or a restart, the failures of a cause can continue under another key. */
-    return has_error &&
-           (now < incident->joinable_until ||
-            (incident->kind == ALERT_FAILING && !cause_is_failing(e, now, incident->cause)));
+    return now < incident->joinable_until ||
+           (incident->kind == ALERT_FAILING && !cause_is_failing(e, now, incident->cause));
+}
+
+/* Queues with different objectives notice one outage hours apart. True if neither has had a success since the page of `other`. */
+static bool is_same_outage(const struct incident *page, const struct watch *other,
+                           const struct watch *w, const struct engine *e, int64_t now) {
+    return page->paged_at != 0 && now - page->paged_at <= SAME_OUTAGE_MS_MAX &&
+           engine_incidents(e, watch_name(other)).succeeded_at < page->paged_at &&
+           engine_incidents(e, watch_name(w)).succeeded_at < page->paged_at;
 }
 
 /* The id of an incident of `other` that alert i of `w` can join with this error, or 0. */
@@ -63,7 +74,8 @@ static uint64_t find_in(const struct watch *other, const struct watch *w, size_t
                         struct engine *e, int64_t now) {
     for (size_t k = 0; k < other->state.count; k++) {
         const struct incident *incident = &other->state.incidents[k];
-        if (incident_belongs_to(incident, w, i) && is_joinable(incident, error, e, now))
+        if (incident_belongs_to(incident, w, i) && has_error(incident, error) &&
+            (is_joinable(incident, e, now) || is_same_outage(incident, other, w, e, now)))
             return incident->id;
     }
     return 0;
@@ -151,6 +163,7 @@ void incident_add_page(struct watch *w, size_t i, struct incident part, bool may
     part.kind = w->alerts->items[i].kind;
     part.receiver = w->alerts->receivers[i];
     part.joinable_until = part.is_snoozed ? 0 : now + JOINABLE_MS;
+    part.paged_at = part.is_snoozed ? 0 : now;
     if (may_share && part.errors.hashes[0] != 0)
         part.id = find_shared(w, i, part.errors.hashes[0], all, now);
     if (part.id == 0 || alert_state_find(&w->state, part.id) != NULL)

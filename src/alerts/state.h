@@ -42,6 +42,7 @@ struct incident {
     /* Alerts about these errors may join it until then. Durable only with a `cause`. */
     struct error_set errors;
     int64_t joinable_until;
+    int64_t paged_at; /* of ALERT_OBJECTIVE. Not durable: 0 after a restart */
 };
 
 /* An alert has announced the causes that appeared, or regressed, before `since`. */

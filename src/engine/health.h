@@ -21,6 +21,8 @@ void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span 
 struct incident_list {
     const struct objective_incident *items;
     size_t count;
+    int64_t
+        succeeded_at; /* the queue's last success; it may miss those from before the server started */
 };
 /* As of the last review. Empty for a missing or deleted queue. */
 struct incident_list engine_incidents(const struct engine *e, struct span queue);

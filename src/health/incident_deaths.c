@@ -40,6 +40,7 @@ static bool join_pending(struct incident_state *s, const struct pending_deaths *
             s->pending[i].is_known == deaths->is_known &&
             error_id_equal(s->pending[i].harm.error, deaths->harm.error)) {
             harm_add(&s->pending[i].harm, &deaths->harm);
+            s->pending[i].late += deaths->late;
             return true;
         }
     }
@@ -200,8 +201,9 @@ static uint64_t assign_deaths(struct incident_state *s) {
             continue;
         }
         const bool is_known = s->pending[i].is_known;
+        const uint64_t late = s->pending[i].late;
         struct harm deaths = take_pending(s, i);
-        deaths.minute_deaths = deaths.deaths;
+        deaths.minute_deaths = deaths.deaths - MIN(late, deaths.deaths);
         count += deaths.deaths;
         i = 0; /* the list may change before i */
         if (join_active(s, &deaths))
@@ -271,18 +273,27 @@ static struct objective_incident *find_surge(const struct incident_state *s,
     return NULL;
 }
 
+/* Gives up the error's name if too many incidents are active (I2). False if an active one has its deaths already. */
+static bool admit_known(const struct incident_state *s, struct harm *deaths) {
+    if (incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
+        deaths->error = ERROR_MIXED;
+    return incident_list_find(s, INCIDENT_DYING, deaths->error) == NULL &&
+           incident_list_find(s, INCIDENT_DYING, ERROR_MIXED) == NULL;
+}
+
 static void open_surges(struct incident_state *s, const struct death_facts *d,
                         struct finish_counts counts) {
     for (struct objective_incident *x; (x = find_surge(s, d)) != NULL;)
         open_surge(s, split_surge(s, x), counts);
     for (struct known_deaths known; known_deaths_take_surge(s, d, &known);) {
         struct harm surge = recent_harm(s, known.harm, &known.history);
-        if (incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX) /* I2 */
-            surge.error = ERROR_MIXED;
-        if (incident_list_find(s, INCIDENT_DYING, surge.error) == NULL &&
-            incident_list_find(s, INCIDENT_DYING, ERROR_MIXED) == NULL)
+        if (admit_known(s, &surge))
             open_surge(s, surge, counts);
     }
+    for (struct known_deaths known; known_deaths_take_daily_surge(s, d, &known);)
+        if (admit_known(s, &known.harm))
+            open_dying(s, known.harm, known.counts)->history.peak =
+                death_history_peak(&known.history);
 }
 
 /* Lowers the excess of the deaths that belong to no incident, and reports them if it is too high. */
@@ -318,7 +329,7 @@ static void judge_deaths(struct incident_state *s, const struct death_facts *d,
             x->harm.minute_deaths = 0;
         }
     }
-    known_deaths_end_minute(s, minutes);
+    known_deaths_end_minute(s, minutes, counts);
     add_counts(&s->unreported_counts, counts);
     judge_unreported(s, d, limit, allowed, floor);
     s->excess = limit.allowed > 0 ? excess_after(s->excess, died, allowed, floor) : 0;
@@ -462,6 +473,7 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
         s->triage_from = now;
     if (o->triage_ms != 0 || death->is_acknowledged)
         s->failed_at = now;
+    const bool was_late = o->triage_ms != 0 && triage_note_late_death(s, death, now);
     const bool is_known = note_if_known(s, o, death, now);
     if (!objectives_limit_deaths(o))
         return;
@@ -477,7 +489,7 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
     if (death->awaits_error && incident_list_find(s, INCIDENT_DYING, death->error) == NULL)
         wait_ms = incidents_count_active(s, INCIDENT_DYING) > 0 ? ERROR_WAIT_IN_INCIDENT_MS
                                                                 : ERROR_WAIT_MS;
-    add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms), is_known});
+    add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms), is_known, was_late});
 }
 
 /* Moves one death of the entry to another error. */
@@ -486,7 +498,7 @@ static void move_pending(struct incident_state *s, uint32_t index, struct error_
     struct pending_deaths moved = s->pending[index];
     moved.harm.error = to;
     moved.harm.deaths = 1;
-    moved.harm.lost = 0;
+    moved.harm.lost = moved.late = 0;
     moved.judge_at = MIN(moved.judge_at, s->minute_end);
     moved.is_known = is_known;
     if (--s->pending[index].harm.deaths == 0)

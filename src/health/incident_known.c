@@ -6,7 +6,13 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { KNOWN_MAX = 16 };
+#define DAY_MS (INT64_C(24) * 60 * MINUTE_MS)
+
+enum {
+    KNOWN_MAX = 16,
+    EARLIER_DAYS = 8, /* includes the last run of a weekly batch */
+    DAILY_DEATHS_COUNTED_MAX = 4096,
+};
 
 static void remove_known(struct incident_state *s, uint32_t index) {
     s->known_count--;
@@ -53,14 +59,18 @@ void known_deaths_add(struct incident_state *s, const struct harm *deaths) {
     if (s->known_count == KNOWN_MAX)
         remove_known(s, find_rarest(s));
     s->known = mem_grow(s->known, (s->known_count + 1) * sizeof *s->known);
-    s->known[s->known_count++] = (struct known_deaths){*deaths, begin_history(s, deaths->error)};
+    s->known[s->known_count++] =
+        (struct known_deaths){.harm = *deaths, .history = begin_history(s, deaths->error)};
 }
 
-void known_deaths_end_minute(struct incident_state *s, int64_t minutes) {
+void known_deaths_end_minute(struct incident_state *s, int64_t minutes,
+                             struct finish_counts counts) {
     for (uint32_t i = s->known_count; i-- > 0;) {
         struct known_deaths *k = &s->known[i];
         death_history_add(&k->history, minutes, k->harm.minute_deaths);
         k->harm.minute_deaths = 0;
+        k->counts.finished += counts.finished;
+        k->counts.died += counts.died;
         if (s->minute_end - k->harm.harmed_at <= (int64_t)SURGE_HISTORY_MINUTES * MINUTE_MS)
             continue;
         /* Its letters may be gone before its next burst. */
@@ -81,6 +91,44 @@ bool known_deaths_take_surge(struct incident_state *s, const struct death_facts 
         k->history.peak =
             MAX(k->history.peak, d->peak_deaths(d->ctx, k->harm.error, k->harm.first_at - 1));
         if (death_history_has_surge(&k->history, k->history.peak)) {
+            *ret = *k;
+            remove_known(s, i);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if an open page has said that this error makes the queue miss its limit on deaths. */
+static bool has_reported_deaths(const struct incident_state *s, struct error_id error) {
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (incident_first_kind(x) == INCIDENT_DYING && error_id_equal(incident_error(x), error))
+            return true;
+    return false;
+}
+
+/* Without a letter from before the previous day, that day may have had only the first minutes of a steady bug. */
+static bool has_daily_surge(const struct death_facts *d, struct error_id error, int64_t now) {
+    if (d->count_deaths(d->ctx, error, 0, now - 2 * DAY_MS, 1) == 0)
+        return false;
+    const uint64_t recent =
+        d->count_deaths(d->ctx, error, now - DAY_MS, now, DAILY_DEATHS_COUNTED_MAX);
+    const uint64_t earlier_max = recent / SURGE_FACTOR;
+    bool is_surge = recent > SURGE_TOLERATED_DEATHS;
+    for (int64_t day = 1; is_surge && day <= EARLIER_DAYS; day++) {
+        const int64_t until = now - day * DAY_MS;
+        is_surge =
+            d->count_deaths(d->ctx, error, until - DAY_MS, until, earlier_max + 1) <= earlier_max;
+    }
+    return is_surge;
+}
+
+bool known_deaths_take_daily_surge(struct incident_state *s, const struct death_facts *d,
+                                   struct known_deaths *ret) {
+    for (uint32_t i = 0; i < s->known_count; i++) {
+        const struct known_deaths *k = &s->known[i];
+        if (k->history.minutes[0] > 0 && !has_reported_deaths(s, k->harm.error) &&
+            has_daily_surge(d, k->harm.error, s->minute_end)) {
             *ret = *k;
             remove_known(s, i);
             return true;

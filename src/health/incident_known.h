@@ -6,7 +6,11 @@
 /* Adds deaths of the minute that is being judged. */
 void known_deaths_add(struct incident_state *s, const struct harm *deaths);
 /* Ends that minute, as death_history_add does, and forgets the errors that have had no death for an hour. */
-void known_deaths_end_minute(struct incident_state *s, int64_t minutes);
+void known_deaths_end_minute(struct incident_state *s, int64_t minutes,
+                             struct finish_counts counts);
 /* Removes an error whose last five minutes are a surge. False if there is none. */
 bool known_deaths_take_surge(struct incident_state *s, const struct death_facts *d,
                              struct known_deaths *ret);
+/* The same for an error whose last day is a surge. A small queue never has enough deaths in five minutes. */
+bool known_deaths_take_daily_surge(struct incident_state *s, const struct death_facts *d,
+                                   struct known_deaths *ret);

@@ -41,6 +41,17 @@ struct objective_incident *triage_find_page(const struct incident_state *s,
     return NULL;
 }
 
+bool triage_note_late_death(struct incident_state *s, const struct death_note *death, int64_t now) {
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
+        if (x->kind == INCIDENT_LATE && error_id_equal(x->first_error, death->error) &&
+            x->harm.first_at <= death->due_at && death->due_at <= x->harm.last_at) {
+            x->harm.harmed_at = MAX(x->harm.harmed_at, now);
+            return true;
+        }
+    }
+    return false;
+}
+
 bool triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now) {
     if (d->objectives->triage_ms == 0)
         return false;

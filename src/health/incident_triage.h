@@ -11,6 +11,8 @@ bool triage_extends_page(const struct incident_state *s, const struct objectives
 struct objective_incident *triage_find_page(const struct incident_state *s,
                                             const struct objectives *o, struct error_id error,
                                             bool is_placeholder, int64_t now);
+/* True if a late incident has reported the message with this error. Its page then takes the death, however long that has taken. */
+bool triage_note_late_death(struct incident_state *s, const struct death_note *death, int64_t now);
 /* Moves the newest incident to such a page. False if there is none. */
 bool triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now);
 /* I9. Call it instead of incident_list_end once the harm of an incident is over. */

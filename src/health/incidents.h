@@ -120,12 +120,15 @@ struct pending_deaths {
     struct harm harm;
     int64_t judge_at; /* the end of a minute; 0 once they have been judged and tolerated */
     bool is_known;    /* as in struct known_deaths */
+    uint64_t
+        late; /* those that a page has reported as late messages, which are no surge; not stored */
 };
 
 /* The recent deaths of an error that is acknowledged, or that an open page takes. They open no incident but a surge. */
 struct known_deaths {
     struct harm harm;
     struct death_history history;
+    struct finish_counts counts; /* of the whole queue, since the first of them */
 };
 
 /* Zeros are the initial state. engine/state/objective_state.c lists the members that are stored. */
@@ -173,6 +176,9 @@ struct death_facts {
     struct error_facts (*error_facts)(void *ctx, struct error_id error, int64_t now);
     /* The most letters with this error that have died within SURGE_MINUTES, in the days up to `until`. */
     uint64_t (*peak_deaths)(void *ctx, struct error_id error, int64_t until);
+    /* The letters with this error that have died after `from` and up to `until`. It may stop counting at `max`. */
+    uint64_t (*count_deaths)(void *ctx, struct error_id error, int64_t from, int64_t until,
+                             uint64_t max);
     void *ctx;
 };
 
@@ -194,6 +200,7 @@ static inline void incidents_note_successes(struct incident_state *s, int64_t no
 struct death_note {
     struct error_id error;
     int64_t died_at;
+    int64_t due_at; /* of the message, or 0 */
     bool leaves_no_letter;
     bool awaits_error; /* it has a placeholder, which a report may still replace */
     bool is_placeholder, is_acknowledged; /* of its own cause */

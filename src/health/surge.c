@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { KNOWN_MINUTES_MIN = 30, TOLERATED_DEATHS = 10, SURGE_FACTOR = 10 };
+enum { KNOWN_MINUTES_MIN = 30 };
 
 static uint64_t window_at(const struct death_history *h, int age) {
     uint64_t sum = 0;
@@ -35,7 +35,7 @@ uint64_t death_history_peak(const struct death_history *h) {
 
 bool death_history_has_surge(const struct death_history *h, uint64_t peak) {
     const uint64_t recent = death_history_recent(h);
-    if (h->count < KNOWN_MINUTES_MIN || recent <= TOLERATED_DEATHS)
+    if (h->count < KNOWN_MINUTES_MIN || recent <= SURGE_TOLERATED_DEATHS)
         return false;
     uint64_t worst = peak;
     for (int age = SURGE_MINUTES; age + SURGE_MINUTES <= SURGE_HISTORY_MINUTES; age++)

@@ -5,7 +5,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { SURGE_MINUTES = 5, SURGE_HISTORY_MINUTES = 60 + SURGE_MINUTES };
+enum {
+    SURGE_MINUTES = 5,
+    SURGE_HISTORY_MINUTES = 60 + SURGE_MINUTES,
+    SURGE_TOLERATED_DEATHS = 10,
+    SURGE_FACTOR = 10,
+};
 
 /* Zeros are the initial state. */
 struct death_history {

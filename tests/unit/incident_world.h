@@ -91,6 +91,15 @@ static struct error_facts error_facts(void *ctx, struct error_id error, int64_t 
                                 .has_unattended_letters = count_unattended(w, error) > 0};
 }
 
+static uint64_t count_deaths(void *ctx, struct error_id error, int64_t from, int64_t until,
+                             uint64_t max) {
+    const struct world *w = ctx;
+    uint64_t count = 0;
+    for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++)
+        count += error.title_hash == (uint64_t)l->error && from < l->died_at && l->died_at <= until;
+    return count < max ? count : max;
+}
+
 static uint64_t peak_deaths(void *ctx, struct error_id error, int64_t until) {
     const struct world *w = ctx;
     const struct stored_letter *end = w->letters + w->letter_count;
@@ -310,18 +319,18 @@ static struct world *world_new(const struct objectives *objectives) {
     struct world *w = calloc(1, sizeof *w);
     if (w == NULL)
         abort();
-    w->facts =
-        (struct incident_facts){.now = START,
-                                .objectives = *objectives,
-                                .schedules = w->schedules,
-                                .schedule_count = 26,
-                                .newest_due_at = newest_due_at,
-                                .count_letters = count_letters,
-                                .count_resent = count_resent,
-                                .deaths = {&w->facts.objectives, 0, error_facts, peak_deaths, w},
-                                .overdue_causes = w->overdue,
-                                .error_of = error_of,
-                                .ctx = w};
+    w->facts = (struct incident_facts){
+        .now = START,
+        .objectives = *objectives,
+        .schedules = w->schedules,
+        .schedule_count = 26,
+        .newest_due_at = newest_due_at,
+        .count_letters = count_letters,
+        .count_resent = count_resent,
+        .deaths = {&w->facts.objectives, 0, error_facts, peak_deaths, count_deaths, w},
+        .overdue_causes = w->overdue,
+        .error_of = error_of,
+        .ctx = w};
     incidents_judge(&w->state, &w->facts);
     return w;
 }

@@ -139,7 +139,8 @@ struct incident_list engine_incidents(const struct engine *e, struct span queue)
     if (q == NULL)
         return (struct incident_list){0};
     return (struct incident_list){q->objective_state.incidents.open,
-                                  q->objective_state.incidents.open_count};
+                                  q->objective_state.incidents.open_count,
+                                  q->objective_state.incidents.succeeded_at};
 }
 
 struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,

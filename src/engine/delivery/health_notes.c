@@ -294,10 +294,11 @@ void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
     const uint32_t failures = s == NULL                      ? 0
                               : s->state == STATE_PROCESSING ? failure_number(e, s)
                                                              : tries_of(&e->st, s);
-    if (failures > 0 || queue_role_of(&e->st, q).role == QUEUE_ROLE_WORK)
-        note_final(
-            e, q, now,
-            (struct final_failure){.failures = failures, .death = death_in(e, q, cause, now)});
+    if (failures == 0 && queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
+        return;
+    struct final_failure f = {.failures = failures, .death = death_in(e, q, cause, now)};
+    f.death.due_at = s != NULL ? slot_due_at(&e->st, s) : 0;
+    note_final(e, q, now, f);
 }
 
 void health_note_undeliverable(struct engine *e, struct queue *q, const struct slot *s,

@@ -74,6 +74,8 @@ static const struct stored_field INCIDENT_FIELDS[] = {
 static const struct stored_field KNOWN_FIELDS[] = {
     HARM_FIELDS(known_deaths, harm),
     HISTORY_FIELDS(known_deaths),
+    FIELD(known_deaths, counts.finished),
+    FIELD(known_deaths, counts.died),
     {0},
 };
 

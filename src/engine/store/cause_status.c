@@ -217,10 +217,34 @@ static uint64_t peak_deaths(void *ctx, struct error_id error, int64_t until) {
     return peak;
 }
 
+static uint64_t count_in_set(const struct engine_state *st, const struct letter_set *set,
+                             int64_t from, int64_t until, uint64_t max) {
+    uint64_t count = 0;
+    for (uint32_t i = last_until(st, set, until); i != 0 && count < max; count++) {
+        const struct letter *l = letter_at(st, i);
+        if (l->died_at <= from)
+            break;
+        i = letters_below(st, set, (struct letter_place){l->died_at, l->dead_seq});
+    }
+    return count;
+}
+
+static uint64_t count_deaths(void *ctx, struct error_id error, int64_t from, int64_t until,
+                             uint64_t max) {
+    const struct death_context *c = ctx;
+    uint64_t count = 0;
+    for (const struct group *g = NULL; count < max && (g = next_with_error(c, error, g));) {
+        count += count_in_set(c->st, &g->dead, from, until, max - count);
+        count += count_in_set(c->st, &g->moved, from, until, max - count);
+    }
+    return count;
+}
+
 struct death_facts death_facts_of(struct death_context *context) {
     return (struct death_facts){.objectives = &context->queue->effective.objectives,
                                 .retrying = context->queue->retrying,
                                 .error_facts = error_facts,
                                 .peak_deaths = peak_deaths,
+                                .count_deaths = count_deaths,
                                 .ctx = context};
 }

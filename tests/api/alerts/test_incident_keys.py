@@ -224,3 +224,18 @@ def test_the_commands_of_a_page_quote_the_name_of_the_queue(new_site):
     [page] = site.pages()
     [redrive] = [command for command in page["incident"]["next_step"].split("`") if command.startswith("nixie redrive")]
     assert shlex.split(redrive)[2] == name
+
+
+@pytest.mark.parametrize("succeeds", [None, "urgent", "batch"])
+def test_an_outage_is_one_key_although_the_objectives_differ(new_site, succeeds):
+    site = new_site()
+    for name, seconds in ("urgent", 5 * MINUTE), ("batch", HOUR):
+        site.client.queue(name).put(**{**PUNCTUAL, "objectives": {"finish_seconds": seconds}})
+        site.fail(name, "OSError", permanent=False)
+    site.run(5 * MINUTE, MINUTE)
+    if succeeds:
+        queue = site.client.queue(succeeds)
+        queue.enqueue("x")
+        queue.succeed(queue.claim())
+    site.run(HOUR, MINUTE)
+    assert queues_by_key(site) == ([["batch"], ["urgent"]] if succeeds else [["batch", "urgent"]])

@@ -171,3 +171,18 @@ def test_a_cause_without_an_error_is_acknowledged_until_its_burst_ends(site, opt
     site.wait(HOUR)
     site.burst(100, NO_ERROR)
     assert len(site.at_pagerduty()) == pages
+
+
+@pytest.mark.parametrize("before, pages", [(1, 1), (4, 0)])
+def test_a_tenfold_day_is_a_surge(site, before, pages):
+    site.process([DIE])
+    site.acknowledge(for_seconds=30 * DAY)
+    for _ in range(3):
+        site.wait(DAY)
+        site.process([DIE] * before + [SUCCEED] * 100)
+    site.wait(DAY + HOUR)
+    for _ in range(2):
+        for _ in range(24):
+            site.process([DIE, SUCCEED, SUCCEED])
+            site.wait(HOUR)
+        assert site.at_pagerduty() == [True] * pages

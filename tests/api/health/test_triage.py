@@ -393,3 +393,38 @@ def test_no_decision_hides_an_outage(start, change, late, pages):
     site.fail(late)
     site.wait(HOUR)
     assert site.at_pagerduty() == pages
+
+
+def test_the_death_of_a_late_message_joins_its_page(start):
+    site = Triage(start, objectives={**RECOMMENDED, "finish_seconds": 15 * MINUTE, "dead_share": 0}, **SLOW_RETRIES)
+    [late] = site.fail()
+    site.poll(16 * MINUTE)
+    site.succeed()
+    site.poll(45 * MINUTE)
+    site.hurry(late)
+    site.settle(site.claim(), [DIE])
+    site.wait(2 * MINUTE)
+    assert site.at_pagerduty() == [True]
+    site.succeed()
+    site.poll(HOUR)
+    site.process([DIE])
+    site.wait(2 * MINUTE)
+    assert site.at_pagerduty() == [True, True]
+
+
+def test_the_deaths_of_late_messages_are_no_surge(start):
+    site = Triage(start, **SLOW_RETRIES)
+    site.fail(300)
+    site.poll(HOUR + MINUTE)
+    site.post("hurry", {"filter": "error:KeyError"})
+    site.wait(2)
+    held = site.claim(300)
+    for message in held[:15]:
+        site.settle([message], [DIE])
+    site.settle(held[15:], [FAIL] * 285)
+    site.poll(2 * HOUR)
+    site.post("hurry", {"filter": "error:KeyError"})
+    site.wait(2)
+    site.settle(site.claim(285), [DIE] * 285)
+    site.wait(2 * MINUTE)
+    assert site.at_pagerduty() == [True]
