@@ -380,3 +380,18 @@ def test_deliveries_behind_a_failing_message_count_as_attempts(bench):
     assert sorted(letter["deliveries"] for letter in s.queue.letters()) == [5, 5, 5]
     header, *rows = (line.split() for line in bench.cli("dead", s.queue_name, "-o", "table").splitlines())
     assert [row[row.index("max_retries") + 1] for row in rows] == ["5"] * 3 and "ATTEMPTS" in header
+
+
+def test_reading_an_old_letter_makes_its_subscription_neither_work_nor_late(start):
+    bench = Bench(start("--default.objectives.finish_seconds", "1h"))
+    dead = bench.topic()
+    reader, s = dead.subscribe(), bench.subscription(**policy(dead))
+    s.publish("poison")
+    exhaust(s)
+    bench.restart()
+    bench.advance(4 * 3600)
+    assert texts(reader.pull()) == ["poison"]
+    bench.advance(2)
+    info = reader.queue.info()
+    assert (info["role"], info["health"]["state"]) == ("dead_letters", "healthy")
+    bench.close()

@@ -60,7 +60,7 @@ def test_no_message_exceeds_its_limit_behind_failing_ones(bench):
         for r in received[1:]:
             s.ack(r)
         (s.ack if texts(received) == ["9"] else s.nack)(received[0])
-    assert set(deliveries.values()) == {5} and s.queue.counts()["succeeded"] == 1
+    assert max(deliveries.values()) == 5 and s.queue.counts()["succeeded"] == 1
 
 
 def test_an_expired_batch_is_a_failure_only_of_its_first_message(bench):
@@ -106,3 +106,15 @@ def test_a_restart_repeats_an_ack_that_was_ahead_of_its_turn(start):
     again = s.pull()
     assert (texts(again), [r["delivery_attempt"] for r in again]) == (["2", "3"], [2, 2])
     bench.close()
+
+
+def test_the_failures_of_earlier_messages_leave_a_message_three_deliveries(bench):
+    s, failures = ordered(bench), collections.Counter()
+    s.publish(*"456789", ordering_key="k")
+    while received := s.pull():
+        first, *later = received
+        for each in later:
+            s.ack(each)
+        failures.update(texts([first]))
+        (s.ack if failures[texts([first])[0]] > 2 else s.nack)(first)
+    assert s.queue.counts()["succeeded"] == 9

@@ -5,6 +5,10 @@
 #include "engine/store/append.h"
 #include "engine/store/transition.h"
 
+#include <sys/param.h>
+
+enum { RESERVED_DELIVERIES = 3 }; /* R3 */
+
 static uint32_t slot_in_processing(const struct engine_state *st, uint32_t slot) {
     return slot && slot_at(st, slot)->state == STATE_PROCESSING ? slot : 0;
 }
@@ -22,11 +26,13 @@ bool rewind_ends_batch(const struct engine *e, uint32_t slot) {
     const struct slot *s = slot_at(st, slot);
     if (!rewinds(e, s))
         return false;
-    const bool has_limit =
-        effective_delivery_limit(&queue_at(st, s->queue)->effective, false) != UNLIMITED;
-    const uint32_t next = has_limit ? line_next(st, slot) : 0;
-    return next != 0 && (slot_extra(st, s)->retry_count > 0 ||
-                         deliveries_left(st, slot_at(st, next), false) <= 1);
+    const uint64_t limit = effective_delivery_limit(&queue_at(st, s->queue)->effective, false);
+    const uint32_t next = limit != UNLIMITED ? line_next(st, slot) : 0;
+    if (next == 0)
+        return false;
+    const uint64_t reserved = MIN(MAX(limit, 2) - 1, RESERVED_DELIVERIES);
+    return slot_extra(st, s)->retry_count > 0 ||
+           deliveries_left(st, slot_at(st, next), false) <= reserved;
 }
 
 bool rewind_is_provisional(const struct engine *e, const struct slot *s) {

@@ -6,7 +6,7 @@
  * R2 The expiry of that lease renews it or makes the success final. So a provisional success ends even if
  *    the previous message is removed without being settled.
  * R3 A rewound delivery counts against a delivery limit. With such a limit, no message is therefore delivered behind one that has
- *    failed, and none has its last delivery behind another. */
+ *    failed, and none has one of its last three deliveries behind another, except its first of several. */
 #pragma once
 
 #include "engine/store/context.h"

@@ -1,7 +1,9 @@
 #include "engine/state/by_name.h"
 
+#include "base/hash.h"
 #include "engine/state/state.h"
 #include "engine/state/treap.h"
+#include "model/policy/policy_extensions.h"
 
 static bool comes_first(const struct queue_place *a, const struct queue_place *b) {
     int order = span_compare(a->target, b->target);
@@ -54,8 +56,19 @@ static struct treap_links source_links(void *item) {
 static const struct treap_kind all = {at, links, number, is_before, is_behind};
 static const struct treap_kind sources = {at, source_links, number, is_before, is_behind};
 
+static uint64_t topic_hash(struct span topic) {
+    return hash64(topic, 0) | 1;
+}
+
+bool topic_takes_dead_letters(const struct engine_state *st, struct span topic) {
+    return hash_table_first(&st->in_order.by_topic, topic_hash(topic)) != NULL;
+}
+
 void queue_leave_order(struct engine_state *st, struct queue *q) {
     st->topology.queue_listing.is_current = false;
+    if (q->links.by_topic.hash != 0)
+        hash_table_remove(&st->in_order.by_topic, &q->links.by_topic);
+    q->links.by_topic.hash = 0;
     if (!q->name || q->dropping)
         return;
     struct queue_place p = queue_place_of(q, false);
@@ -73,6 +86,9 @@ void queue_enter_order(struct engine_state *st, struct queue *q) {
     p = queue_place_of(q, true);
     if (p.target.n > 0)
         treap_add(&sources, st, &st->in_order.sources, q->place, &p);
+    const struct span topic = policy_dead_letter_topic(q->extensions);
+    if (topic.n > 0 && !q->deleted_at)
+        hash_table_add(&st->in_order.by_topic, &q->links.by_topic, topic_hash(topic));
 }
 
 struct queue *queue_behind(const struct engine_state *st, const struct queue_place *place) {

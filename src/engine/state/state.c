@@ -138,6 +138,7 @@ void state_release(struct engine_state *st) {
     destination_cache_release(&st->destinations);
     renumbered_release(&st->renumbered);
     uid_index_release(&st->uids);
+    hash_table_release(&st->in_order.by_topic);
     free(st->keys);
     free(st->copies.nodes);
     free(st->due_seconds.nodes);

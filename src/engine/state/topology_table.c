@@ -223,6 +223,13 @@ uint32_t binding_to(const struct engine_state *st, uint64_t destination, bool to
     return next_with_destination(st, i, destination, to_exchange);
 }
 
+const struct binding *queue_next_binding(const struct engine_state *st, const struct queue *q,
+                                         const struct binding *b) {
+    const uint32_t i = b ? next_with_destination(st, b->next_by_destination, q->number, false)
+                         : binding_to(st, q->number, false);
+    return i ? binding_at(st, i) : NULL;
+}
+
 static uint32_t next_to_same_queue(const struct engine_state *st, uint32_t place) {
     const struct binding *b = binding_at(st, place);
     return next_with_destination(st, b->next_by_destination, b->destination, false);

@@ -144,6 +144,9 @@ uint32_t binding_first_of_key(const struct engine_state *st, const struct exchan
 uint32_t binding_next_of_key(const struct engine_state *st, uint32_t place);
 /* One that leads to this queue or exchange; 0 = none. */
 uint32_t binding_to(const struct engine_state *st, uint64_t destination, bool to_exchange);
+/* Iterates over the bindings to a queue, starting from NULL. Returns NULL at the end. */
+const struct binding *queue_next_binding(const struct engine_state *st, const struct queue *q,
+                                         const struct binding *b);
 /* True if one exchange may route a message to both queues. It checks a limited number of their bindings. */
 bool queues_share_exchange(const struct engine_state *st, const struct queue *a,
                            const struct queue *b);

@@ -33,14 +33,6 @@ struct queue *queue_in_use_by_number(const struct engine_state *st, uint64_t num
     return q && !q->dropping && !q->deleted_at ? q : NULL;
 }
 
-const struct binding *queue_next_binding(const struct engine_state *st, const struct queue *q,
-                                         const struct binding *b) {
-    uint32_t i = b ? b->next_by_destination : binding_to(st, q->number, false);
-    while (i && (binding_at(st, i)->to_exchange || binding_at(st, i)->destination != q->number))
-        i = binding_at(st, i)->next_by_destination;
-    return i ? binding_at(st, i) : NULL;
-}
-
 struct exchange *queue_topic(const struct engine *e, const struct queue *q) {
     struct binding_new b;
     return engine_oldest_binding(e, queue_name(q), &b) ? exchange_by_name(&e->st, b.source) : NULL;

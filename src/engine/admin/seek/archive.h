@@ -5,9 +5,6 @@
 
 /* NULL if it was deleted. */
 struct queue *queue_in_use_by_number(const struct engine_state *st, uint64_t number);
-/* Iterates over the bindings to a queue, starting from NULL. Returns NULL at the end. */
-const struct binding *queue_next_binding(const struct engine_state *st, const struct queue *q,
-                                         const struct binding *b);
 /* The source of the queue's oldest binding, or NULL. */
 struct exchange *queue_topic(const struct engine *e, const struct queue *q);
 /* The oldest archive of the topic (may be NULL) that is not a snapshot, or NULL. */

@@ -28,6 +28,13 @@ static bool is_consumed(const struct queue *q) {
     return q->watchers > 0 || settled > delayed / DELAYED_PER_SETTLED;
 }
 
+static bool subscribes_to_dead_letters(const struct engine_state *st, const struct queue *q) {
+    for (const struct binding *b = NULL; (b = queue_next_binding(st, q, b)) != NULL;)
+        if (topic_takes_dead_letters(st, exchange_at(st, b->source)->image.name))
+            return true;
+    return false;
+}
+
 /* A source without consumers may be a delay queue, so its target counts only if no client sends to it. */
 static bool is_dead_target(const struct engine_state *st, const struct queue *q) {
     struct queue_place place = {.target = queue_name(q)};
@@ -36,7 +43,7 @@ static bool is_dead_target(const struct engine_state *st, const struct queue *q)
             return true;
         place = queue_place_of(source, true);
     }
-    return false;
+    return subscribes_to_dead_letters(st, q);
 }
 
 /* `first` is its first ready message, or NULL. */
