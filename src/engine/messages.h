@@ -37,6 +37,7 @@ struct isolated_message {
     int64_t isolated_at;
     int64_t time_limit_ms; /* of its queue's attempts or acknowledgements; 0 = none */
     bool lost_worker;      /* its last worker seems to have died; false after a restart */
+    bool was_requeued;     /* with others, by a consumer that went on; false after a restart */
     bool is_last;          /* the delivery limit allows no delivery after this one */
     bool has_delivery_limit;
     bool follows_poison; /* a message of its queue has lately lost two workers in a row */

@@ -28,6 +28,7 @@ struct tracked_delivery {
     uint32_t returns : 4;      /* engine/delivery/repeated_returns.h */
     /* Of its latest failure: */
     bool is_lost : 1;
+    bool was_requeued_in_group : 1; /* by a consumer that went on */
     bool has_retry_route : 1;
     bool is_unprotected : 1; /* its retry is not suspended */
     bool has_own_wait : 1;   /* a rule or the consumer has set the wait for its retry */

@@ -96,3 +96,22 @@ def test_only_an_exclusive_consumer_stays_behind_a_suspect(consume, jobs, is_exc
         consumer.ack(body)
     jobs.succeed(running)
     consumer.expect("s2")
+
+
+def test_a_requeued_batch_holds_back_no_other_queue_of_its_process(consume, broker, queue, channel):
+    with contextlib.closing(Client(broker)) as client:
+        batches, other = client.queue(queue), client.queue(f"{queue}.other")
+        channel.queue_declare(other.name, durable=True)
+        other.enqueue("busy")
+        neighbor = consume(other.name, "batch1")
+        neighbor.expect("busy")
+        batches.put(protect=True)
+        batches.batch([{"payload": "s1"}, {"payload": "s2"}])
+        listener = consume(batches.name, "batch1")
+        for _ in range(2):
+            eventually(lambda: len(listener.bodies()) == 2)
+            listener.channel.basic_nack(max(listener.held.values()), multiple=True)
+            listener.held.clear()
+        listener.expect("s1")
+        other.enqueue("healthy")
+        assert neighbor.bodies() == ["busy", "healthy"] and listener.bodies() == ["s1"]

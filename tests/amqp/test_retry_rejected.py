@@ -117,3 +117,16 @@ def test_protect_does_not_retry_a_task_that_has_failed_its_chord(channel, orders
     publish(channel, orders.name, **task)
     assert reject_all(channel, orders, requeue, "Timeout") == 1
     assert [message["status"] for message in orders.all()] == [status]
+
+
+@pytest.mark.parametrize("change", [{}, {"error_class": "Timeout"}, {"requeue": True}, {"arguments": None}, {"final_rejections": False},
+                                    {"retry_rejected": True}], ids=str)
+def test_only_a_rejection_without_a_hook_goes_to_the_dead_letter_exchange_at_once(channel, orders, change):
+    work = orders.client.queue(f"{orders.name}.work")
+    route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": orders.name}
+    channel.queue_declare(work.name, durable=True, arguments=change.get("arguments", route))
+    work.put(protect=True, final_rejections=change.get("final_rejections", True), retry_rejected=change.get("retry_rejected"),
+             backoff={"kind": "fixed", "base_seconds": 3600, "jitter": "none"})
+    publish(channel, work.name)
+    assert reject_all(channel, work, change.get("requeue", False), change.get("error_class")) == 1
+    assert (work.counts()["pending"], orders.counts()["pending"]) == ((1, 0) if change else (0, 1))

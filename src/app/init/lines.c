@@ -64,6 +64,11 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
          .value = "true",
          .replaces = {"protect"},
          .comment = "During an outage, retries wait instead of using up their attempts."},
+        {.name = "default.final_rejections",
+         .value = "true",
+         .comment =
+             "As on RabbitMQ, a consumer's rejection goes to the dead-letter exchange that it has\n"
+             "# declared. With a hook that reports the error, it is retried first."},
         {.name = "default.max_retries",
          .value = "8",
          .comment =

@@ -189,12 +189,14 @@ static bool is_admitted(const struct engine *e, const struct slot *s, int64_t no
         return true;
     const struct queue *q = queue_at(&e->st, s->queue);
     const struct effective_policy *p = &q->effective;
+    const struct tracked_delivery *d = delivery_find(&e->st, s);
     const struct isolated_message m = {
         .isolated_at = (int64_t)s->updated_at,
         .time_limit_ms = p->attempt_max_ms > 0 ? p->attempt_max_ms : p->ack_timeout_ms,
         .has_delivery_limit = effective_delivery_limit(p, true) != UNLIMITED,
         .follows_poison = queue_has_had_poison(q, now),
         .lost_worker = s->lost_worker,
+        .was_requeued = d != NULL && d->was_requeued_in_group && !s->lost_worker,
         .is_last = deliveries_left(&e->st, s, true) <= 1};
     cursor->action = claim->admit(claim->admit_ctx, m);
     return cursor->action == ISOLATED_DELIVER;

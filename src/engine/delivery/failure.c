@@ -388,8 +388,9 @@ static struct attempt returned_attempt(struct engine *e, const struct slot *s, i
 }
 
 /* Applies repeated_returns.h to the retry `r`. A task that is not due yet has not run, and so cannot be the reason for its return. */
-static void note_return(struct engine *e, const struct slot *s, enum tried tried,
+static void note_return(struct engine *e, const struct slot *s, const struct settle *item,
                         struct record_state *r) {
+    const enum tried tried = item->tried;
     const int64_t now = r->event.at;
     const bool is_alone = tried == WAS_TRIED || tried == CRASHED_ALONE;
     const bool is_plain_requeue =
@@ -400,6 +401,7 @@ static void note_return(struct engine *e, const struct slot *s, enum tried tried
     const struct return_verdict v =
         returns_note(e, s, now, is_alone ? RETURN_ALONE : RETURN_IN_GROUP);
     r->image.is_alone |= v.is_isolated;
+    delivery_find(&e->st, s)->was_requeued_in_group = !is_alone && item->requeue != REQUEUE_LOST;
     if (v.wait_ms > 0 && deliveries_left(&e->st, s, true) > 0)
         r->image.next_at = MAX(r->image.next_at, now + v.wait_ms);
 }
@@ -458,7 +460,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         const int64_t wait_ms = requeue_wait_ms(e, s, item);
         if (wait_ms > 0 && (d.is_exempt || deliveries_left(&e->st, s, false) > 0))
             r.image.next_at = MAX(r.image.next_at, now + wait_ms);
-        note_return(e, s, item->tried, &r);
+        note_return(e, s, item, &r);
         emit_retry(e, &r, attempt.judgement, d.excuse);
         if (is_failure)
             retrying_note_failure(e, s, &r.event, d.reason);

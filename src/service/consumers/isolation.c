@@ -36,6 +36,7 @@ struct suspicion {
     uint64_t waiter;     /* the hash of the process that waits, unless its window has ended; or 0 */
     bool fails_silently; /* I7 has cleared the batch, and nothing was lost since */
     bool is_draining;    /* the waiter does not have its suspect yet */
+    bool spares_other_queues; /* I11, of that wait */
 };
 
 /* A suspect in flight. */
@@ -124,12 +125,14 @@ static struct suspicion *awaited_by(const struct isolation *all, const struct pr
     return s != NULL && waiter_of(all, s, now) == p ? s : NULL;
 }
 
-static void wait_begin(struct suspicion *s, struct process *p, int64_t now, bool is_draining) {
+static void wait_begin(struct suspicion *s, struct process *p, int64_t now,
+                       const struct isolated_message *m, bool is_draining) {
     if (!is_within(now, p->window_at, WAIT_MS))
         p->window_at = now;
     p->awaited_queue = s->link.hash;
     s->waiter = p->link.hash;
     s->is_draining = is_draining;
+    s->spares_other_queues = m->was_requeued;
 }
 
 static void wait_end(struct isolation *all, struct suspicion *s) {
@@ -218,7 +221,8 @@ static enum verdict decide(const struct request *r) {
     const struct process *waiter = waiter_of(r->all, s, r->now);
     if (!h->is_known || !may_wait(h->process, r->now))
         return waiter != NULL || awaits_next_window(r) ? VERDICT_SKIP : VERDICT_BESIDE;
-    if (h->process->load.in_flight == 0 && (waiter == NULL || s->is_draining))
+    const struct load *load = r->message.was_requeued ? &h->load : &h->process->load; /* I11 */
+    if (load->in_flight == 0 && (waiter == NULL || s->is_draining))
         return VERDICT_ALONE;
     if (waiter != NULL)
         return waiter == h->process ? VERDICT_DRAIN : VERDICT_SKIP;
@@ -281,7 +285,7 @@ static void suspect_begin(const struct request *r, uint64_t id) {
     s->latest_id = id;
     wait_end(r->all, s);
     if (r->verdict == VERDICT_ALONE)
-        wait_begin(s, r->holder->process, r->now, false);
+        wait_begin(s, r->holder->process, r->now, &r->message, false);
 }
 
 /* I6: it has run beside another suspect, and not all others have survived. */
@@ -335,7 +339,7 @@ static void end_delivery(struct isolation *all, struct holder *h, uint64_t id, e
     struct suspect *suspect = h->suspects > 0 ? suspect_find(all, id) : NULL;
     if (suspect != NULL)
         suspect_end(all, h, suspect, event, at);
-    if (h->process != NULL && h->process->load.in_flight == 1)
+    if (h->process != NULL && h->load.in_flight == 1)
         all->has_changed |= awaited_by(all, h->process, at) != NULL;
     processes_note_end(&all->processes, h, event, at);
 }
@@ -421,6 +425,8 @@ enum err isolation_claim(struct isolation *all, const struct claimant *claimant,
         return engine_claim(engine, now, queue, &own, ret_ids, ret_n);
     struct holder *h = processes_holder(&all->processes, claimant->origin, claim->holder);
     const struct suspicion *awaited = awaited_by(all, h->process, now);
+    if (awaited != NULL && awaited->spares_other_queues && awaited->link.hash != queue_hash(queue))
+        awaited = NULL;
     if (awaited != NULL && (!awaited->is_draining || awaited->link.hash != queue_hash(queue))) {
         *ret_n = 0;
         *ret_is_held_back = true;
@@ -438,7 +444,7 @@ enum err isolation_claim(struct isolation *all, const struct claimant *claimant,
 
     *ret_is_held_back |= *ret_n == 0 && (r.verdict == VERDICT_DRAIN || r.verdict == VERDICT_SKIP);
     if (*ret_n == 0 && r.verdict == VERDICT_DRAIN)
-        wait_begin(r.suspicion, h->process, now, true);
+        wait_begin(r.suspicion, h->process, now, &r.message, true);
     else if (*ret_n > 0 && r.verdict != VERDICT_NONE &&
              engine_claim_info(engine, ret_ids[0]).is_isolated)
         suspect_begin(&r, ret_ids[0]);

@@ -19,6 +19,8 @@
  *    had poison, a known process meanwhile gets the message only within a window of I4. A worker that fails by silence (I7) ends this rule.
  * I10 The suspects of a crash are also cleared once workers have taken them for BATCH_APART_MS without a loss. I6 doubles that time only
  *    in a queue without a delivery limit. After poison, a known process first uses the window of I4 that I9 has made it wait for.
+ * I11 A consumer that has requeued a batch has harmed no other. For those suspects, only the consumer must be idle, and its process waits
+ *    only in that queue.
  *
  * See src/engine/delivery/README.md#isolation-per-worker. */
 #pragma once

@@ -47,7 +47,8 @@ def test_the_file_has_the_recommended_lines_with_comments(tmp_path: pathlib.Path
     runbook.run_commands(f"umask 0; nixie init ./new/nixie/ {' '.join(RECEIVERS)}", cwd=tmp_path)
     assert written_settings(folder / "nixie.conf") == {
         "data": f"{folder}/data", "require-data": "true", "token-file": f"{folder}/token", "trust-loopback": "off",
-        "default.protect": "true", "default.max_retries": "8", "default.objectives.finish_seconds": "1h",
+        "default.protect": "true", "default.final_rejections": "true", "default.max_retries": "8",
+        "default.objectives.finish_seconds": "1h",
         "default.objectives.dead_share": "5%", "default.objectives.triage_seconds": "1d", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
     text = (folder / "nixie.conf").read_text()
     assert all(paragraph.startswith("# ") for paragraph in text.split("\n\n"))
@@ -141,6 +142,7 @@ def test_following_the_list_upgrades_an_older_file(tmp_path: pathlib.Path) -> No
                 for comments, name in re.findall(r"((?:^# .*\n)+)(\S+) = ", printed, re.MULTILINE)}
     alerts, objectives = [("alerts-default", "5"), ("alerts-server", "6")], [("objectives-default", "4")]
     assert replaced == {"require-data": [], "trust-loopback": [], "default.protect": [("protect", "3")], "default.max_retries": [],
+                        "default.final_rejections": [],
                         "default.objectives.finish_seconds": objectives, "default.objectives.dead_share": objectives,
                         "default.objectives.triage_seconds": objectives, "pager": alerts, "chat": alerts}
     conf.write_text("\n".join([*old[:2], old[6], *re.findall(r"^\S+ = .*", printed, re.MULTILINE)]))

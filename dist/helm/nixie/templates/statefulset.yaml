@@ -75,6 +75,7 @@ spec:
             {{- end }}
             {{- if .Values.recommended }}
             - --default.protect=true
+            - --default.final_rejections=true
             - --default.max_retries=8
             - --default.objectives.finish_seconds=1h
             - --default.objectives.dead_share=5%
