@@ -62,7 +62,7 @@ static const struct {
     {"D61", NO_PAGE}, /* an operator has chosen this state */
     {"D62", QUEUE_ALERT(source_lag)},
     {"D63", PROBLEM_SOURCE_LOSS},
-    {"D64", QUEUE_ALERT(consumer_stalled)},
+    {"D64", PROBLEM_SOURCE_STALL},
     {"D65", QUEUE_ALERT(objective)},
     {"D70", NO_PAGE},
     {"D71", NO_PAGE},

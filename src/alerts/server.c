@@ -64,6 +64,8 @@ static const struct {
     [PROBLEM_RETENTION] = {"retention", 5 * MINUTE_MS, NULL, "retention is no longer on hold"},
     [PROBLEM_SOURCE] = {"source", 5 * MINUTE_MS, "source", "is no longer failing"},
     [PROBLEM_SOURCE_LOSS] = {"source_loss", 0, "source", "has lost no further records"},
+    [PROBLEM_SOURCE_STALL] = {"source_stall", 5 * MINUTE_MS, "source",
+                              "no longer sees a stalled consumer"},
     [PROBLEM_RECEIVER] = {"receiver", 0, NULL, "deliveries to a receiver of alerts no longer fail"},
     [PROBLEM_LIMIT] = {"limit", 0, "the limit", "no longer refuses clients"},
     [PROBLEM_RELOAD] = {"reload", 5 * MINUTE_MS, NULL, "the settings are valid again"},
@@ -186,6 +188,11 @@ static bool is_source_starting(const struct service *service, const char *name) 
            status.state == SOURCE_STARTING;
 }
 
+static bool may_miss_stalls(const struct service *service, const char *name) {
+    struct source_status status;
+    return sources_status(service->sources, span_str(name), &status) && status.may_miss_stalls;
+}
+
 static bool is_token_expired(struct service *service, const char *name) {
     const struct token *t = engine_token_named(service->engine, span_str(name));
     return t != NULL && t->expires_at != 0 && t->expires_at <= service_system_time(service);
@@ -210,6 +217,8 @@ static bool is_unexamined(const struct server_alerts *s, const struct problem *p
         return reachability_is_failing(alerts_post_reachability(s->post), failing_receiver_id(p));
     if (p->kind == PROBLEM_SOURCE)
         return is_source_starting(service, p->subject);
+    if (p->kind == PROBLEM_SOURCE_STALL)
+        return may_miss_stalls(service, p->subject);
     return p->kind == PROBLEM_TOKEN && is_token_expired(service, p->subject);
 }
 
@@ -345,7 +354,8 @@ static void add_summary(struct server_alerts *s, const struct incident *x, enum 
     buf_printf(out, "Nixie on %s%s: ", s->host, kind == DOCUMENT_RECOVERY ? " has recovered" : "");
     switch (kind) {
     case DOCUMENT_PAGE:
-        if (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS) {
+        if (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_LOSS ||
+            p->kind == PROBLEM_SOURCE_STALL) {
             buf_add_str(out, p->subject); /* the doctor's text does not name it */
             add_other_sources(s, x, out);
             buf_add_str(out, ": ");

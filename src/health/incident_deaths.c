@@ -176,7 +176,18 @@ static void join_page(struct incident_state *s, const struct death_facts *d,
             incident->page = x->page;
 }
 
-/* With a limit of 0, each error gets an incident. Otherwise only the leading one does. */
+/* True if the leading error has more deaths than are tolerated, even without the others. */
+static bool next_lead_exceeds(const struct incident_state *s, const struct death_facts *d,
+                              struct death_limit limit) {
+    const int index = find_lead(s, d);
+    if (index < 0 || s->unreported <= death_limit_tolerance(limit))
+        return false;
+    const struct harm *deaths = &s->pending[index].harm;
+    return (int64_t)deaths->deaths * EXCESS_PER_LETTER > death_limit_tolerance(limit) &&
+           !error_facts_of(d, deaths->error, s->minute_end).is_muted;
+}
+
+/* With a limit of 0, each error gets an incident. Otherwise the leading one does, and with `triage_ms` each that would by itself. */
 static void report_tolerated(struct incident_state *s, const struct death_facts *d,
                              struct death_limit limit) {
     for (int index; (index = find_lead(s, d)) >= 0;) {
@@ -186,7 +197,8 @@ static void report_tolerated(struct incident_state *s, const struct death_facts 
                 deaths.error = ERROR_MIXED;
             join_page(s, d, open_dying(s, deaths, s->unreported_counts));
         }
-        if (limit.allowed > 0)
+        s->unreported -= (int64_t)deaths.deaths * EXCESS_PER_LETTER;
+        if (limit.allowed > 0 && (d->objectives->triage_ms == 0 || !next_lead_exceeds(s, d, limit)))
             break;
     }
     forget_tolerated(s);

@@ -226,6 +226,8 @@ struct source_destination {
         int64_t retry_ms; /* as in struct source_cohort */
         int64_t sample_retry_ms; /* the minimum that is assumed until a sample has passed */
     } forecast;
+    /* Set by inspect(): half of the free places, and at least 1, if a full queue drops its oldest messages; otherwise 0. */
+    uint64_t open_max;
     /* Written by source_destination_report. */
     struct buf findings;         /* each a kind (1 byte) and a text with its NUL */
     char blind[SOURCE_TEXT_MAX]; /* the first FINDING_BLIND, or empty */
@@ -264,6 +266,7 @@ struct source_cohort {
     /* Any number that changes when the consumer advances, or while that cannot be known yet. Kept between calls. */
     int64_t progress;
     uint64_t depth; /* unless proven: all messages of the queue, also those in flight; 0: unknown */
+    uint64_t ahead; /* with only a depth: so many messages may not have left before the letters */
     /* Optional output: one for each sent id. Initially false, and kept between calls. */
     bool *is_proven;
 };
@@ -338,6 +341,7 @@ struct connector {
      * belong in the member `records`, which only administrators see. */
     void *(*watcher_open)(struct source_context *context);
     bool (*watch)(void *watcher, struct json_writer *stalls);
+    int64_t (*stall_ms)(const void *watcher); /* after which watch() reports a partition */
     void (*watcher_close)(void *watcher);
     /* Optional: POST /sources/{name}/skip. Writes members into the open reply object. */
     bool (*skip)(struct source_context *context, const struct skip_request *request,

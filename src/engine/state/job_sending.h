@@ -73,6 +73,7 @@ struct job_sending {
 
     struct cohort *cohorts; /* the newest */
     uint64_t consumed;      /* their total */
+    uint64_t open_max;      /* the most awaited letters that a destination has room for, or 0 */
     uint32_t cohorts_created;
     bool are_cohorts_restored, ignores_timers, has_evidence;
     bool has_single_proofs; /* like `consumed`, it lets a sample pass with open letters */

@@ -50,6 +50,7 @@ const struct connector kafka_connector = {
     .observe = kafka_writer_observe,
     .watcher_open = kafka_watcher_open,
     .watch = kafka_watch,
+    .stall_ms = kafka_stall_ms,
     .watcher_close = kafka_watcher_close,
     .skip = kafka_skip,
     .peek = kafka_peek,

@@ -205,3 +205,7 @@ void kafka_watcher_close(void *watcher) {
     }
     free(w);
 }
+
+int64_t kafka_stall_ms(const void *watcher) {
+    return ((const struct watcher *)watcher)->stall_ms;
+}

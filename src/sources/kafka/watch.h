@@ -9,3 +9,4 @@ bool kafka_watch_probe(struct source_context *context, struct source_report *rep
 void *kafka_watcher_open(struct source_context *context);
 bool kafka_watch(void *watcher, struct json_writer *stalls);
 void kafka_watcher_close(void *watcher);
+int64_t kafka_stall_ms(const void *watcher);

@@ -139,6 +139,8 @@ static void check_length(const struct rabbit_topology *t, struct source_destinat
         const char *loss = s.drops_head && s.dead_letter_exchange.p == NULL
                                ? " It has no dead-letter exchange, so dropped messages are lost."
                                : "";
+        if (s.max_length >= 0 && s.drops_head)
+            d->open_max = (uint64_t)MAX((s.max_length - MAX(queue->messages, 0)) / 2, 1);
         if (s.max_length >= 0 && total > (uint64_t)s.max_length)
             source_destination_report(d, FINDING_WARNING,
                                       "The queue %.*s holds %" PRId64 " of at most %" PRId64

@@ -71,7 +71,8 @@ struct runner {
     char table_id[OUTBOX_TABLE_ID_SIZE]; /* of the outbox that it reads; otherwise empty */
 
     struct buf stalls;
-    uint64_t stored_end; /* the log position after the last batch */
+    bool has_watched_long_enough; /* on its current connection, to find a stall */
+    uint64_t stored_end;          /* the log position after the last batch */
 };
 
 struct service *sources_service(const struct sources *all);

@@ -247,6 +247,7 @@ static struct source_status status_of(const struct sources *all, const struct so
         .totals = r->totals,
         .credentials = r->definition->config.credentials,
         .registry_credentials = r->definition->config.registry_credentials,
+        .may_miss_stalls = r->definition->config.watch.count > 0 && !r->has_watched_long_enough,
         .stalls = r->stalls.n > 0 ? buf_span(&r->stalls) : span_str("[]")};
     for (size_t i = 0; i < PART_COUNT; i++) {
         status.totals.errors += r->sessions[i]->errors;

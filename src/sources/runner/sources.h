@@ -48,7 +48,8 @@ struct source_status {
     int64_t failing_since;       /* 0: not failing */
     struct source_totals totals;
     struct credential_provider *credentials, *registry_credentials; /* or NULL */
-    struct span stalls; /* a JSON array, as the connector's watch() wrote it */
+    struct span stalls;   /* a JSON array, as the connector's watch() wrote it */
+    bool may_miss_stalls; /* it watches groups, but has not done so for long enough to find one */
 };
 
 /* The age of an outbox's oldest row; 0 without one. */

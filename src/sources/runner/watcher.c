@@ -12,6 +12,7 @@ struct source_watcher {
     struct source_session session; /* first */
     struct runner *runner;
     struct buf stalls;
+    int64_t watching_since; /* the first of its unbroken run of readings, or 0 */
 };
 
 static bool disconnect(struct source_session *s) {
@@ -33,10 +34,23 @@ static bool watch(struct source_session *s) {
     return true;
 }
 
+/* A connection times each stall anew, and first has to read its records. */
+static void note_reading(struct source_watcher *w) {
+    const struct source_session *s = &w->session;
+    const int64_t now = loop_now(w->runner->service->loop);
+    w->watching_since = !s->is_ok || s->handle == NULL ? 0
+                        : w->watching_since != 0       ? w->watching_since
+                                                       : now;
+    w->runner->has_watched_long_enough =
+        w->watching_since != 0 &&
+        now - w->watching_since >= 2 * s->definition->connector->stall_ms(s->handle) + INTERVAL_MS;
+}
+
 void source_watcher_turn(struct source_watcher *w) {
     struct source_session *s = &w->session;
     struct runner *runner = w->runner;
     if (source_session_reap(s)) {
+        note_reading(w);
         buf_clear(&runner->stalls);
         if (s->is_ok) {
             buf_add_span(&runner->stalls, buf_span(&w->stalls));

@@ -1,6 +1,8 @@
 """With `triage_seconds`, each cause of dead letters pages once. tests/unit/test_incidents.c has the rules as a table."""
 import pytest
 
+from lib.jobs import Jobs
+from lib.observe import eventually
 from lib.on_call import DAY, DIE, FAIL, HOUR, MINUTE, SUCCEED
 from lib.triage import DURABLE, NO_ERROR, RECOMMENDED, SLOW_RETRIES, WITHOUT_TRIAGE, Triage, error
 
@@ -428,3 +430,15 @@ def test_the_deaths_of_late_messages_are_no_surge(start):
     site.settle(site.claim(285), [DIE] * 285)
     site.wait(2 * MINUTE)
     assert site.at_pagerduty() == [True]
+
+
+@pytest.mark.parametrize("others, stays_open", [(30, True), (10, False)])
+def test_each_large_cause_of_a_burst_keeps_the_page_open(start, others, stays_open):
+    site = Triage(start)
+    site.process([DIE] * 40 + [error("OSError")] * others)
+    site.wait(MINUTE)
+    jobs = Jobs(site.client)
+    job = jobs.discard(queue="jobs", filter="error:KeyError", reason="expected")
+    eventually(lambda: jobs.is_done(job))
+    site.wait(2 * MINUTE)
+    assert site.at_pagerduty() == [stays_open]

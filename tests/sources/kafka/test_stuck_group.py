@@ -6,11 +6,13 @@ import pytest
 from confluent_kafka import Producer
 
 from lib.alert_receiver import Receiver
-from lib.client import Client
+from lib.alerting import bodies
+from lib.client import Client, at
 from lib.kafka_client import TIMEOUT, unique
 from lib.kafka_source import KafkaSource, spring
 from lib.observe import eventually, findings, metric
 from lib.server import run
+from lib.webhooks import Endpoint
 
 HEADERS = [("ref", b"\xff"), ("ref", None)]
 
@@ -86,6 +88,33 @@ def test_stall_raises_an_alert_without_record_contents(stuck):
     assert b"record 2" not in body
     eventually(lambda: metric(stuck.queue.client, 'nixie_source_stalled_partitions{source="orders",kind="kafka"}') == 1)
     eventually(lambda: "D64" in findings(stuck.queue.client))
+
+
+def test_a_lasting_stall_pages_once_although_the_server_restarts(kafka, start):
+    def wait(*steps):
+        for step in steps:
+            clock.append(clock[-1] + step)
+            for _ in range(2):
+                Client(server, now=at(clock[-1])).get("/queues")
+
+    def states():
+        return [(body["problem"], body["state"]) for body in bodies(pager) if body.get("problem") == "source_stall"]
+
+    with Endpoint(200) as pager:
+        server, clock = start("--pager", f"json:{pager.url}"), [0]
+        wait(0)
+        stuck = StuckGroup(kafka, server)
+        eventually(stuck.stalls)
+        wait(10, 310)
+        eventually(states)
+        server.restart()
+        wait(1, 70, 70)
+        eventually(stuck.stalls)
+        wait(10, 310)
+        assert states() == [("source_stall", "failing")]
+        stuck.commit(10)
+        eventually(lambda: wait(70) or len(states()) == 2)
+        assert states()[1] == ("source_stall", "healthy")
 
 
 def test_offset_stays_if_the_records_cannot_be_stored_whole(kafka, start):

@@ -154,13 +154,15 @@ uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j) {
         return trial_unsent(j);
     if (!job_is_paced(r) || (!starts_slowly(r) && has_unattended_destination(e, now, j)))
         return UINT64_MAX;
+    const uint64_t size =
+        j->sending.open_max != 0 ? MIN(j->window.size, j->sending.open_max) : j->window.size;
     /* Parked letters get no outcome, and must not block those of other keys. */
     if (job_is_parked(e, j))
-        return j->window.size;
+        return size;
     /* Nor must a failing destination block the others. */
     const uint64_t awaited = pacing_awaited(j);
     const uint64_t open = awaited - MIN(awaited, lanes_count_failing(e, j->number));
-    return j->window.size - MIN(j->window.size, open);
+    return size - MIN(size, open);
 }
 
 bool pacing_needs_polling(const struct engine *e, const struct job *j) {
