@@ -248,3 +248,21 @@ def test_a_seek_of_one_subscription_hides_no_message_of_another(tmp_path):
             client.queue(name).delete(discard=True)
             client.queue(name).put()
         assert [load(server, tmp_path / f"{name}.ndjson") for name in names] == [(1, 0), (0, 1), (1, 0)]
+
+
+@pytest.mark.parametrize("own", [{}, {"lease_seconds": 20}, {"max_retries": 3}])
+def test_a_recovered_queue_still_inherits_the_defaults(tmp_path, own):
+    def settings():
+        info = queue.info()
+        return info["policy"]["max_retries"], info["policy"]["lease_seconds"], info["declared"]
+
+    with Server(tmp_path / "data", "--default.max_retries", "8") as server:
+        queue = Client(server).queue("q")
+        queue.put(**own)
+        queue.enqueue()
+        before = settings()
+        assert run("backup", tmp_path / "backup", env=server_env(server)).returncode == 0
+        queue.delete(discard=True)
+        (tmp_path / "q.yaml").write_text(run("dump", "q", "--from", tmp_path / "backup", env=NO_SERVER).stdout)
+        assert run("apply", tmp_path / "q.yaml", "--yes", env=server_env(server)).returncode == 0
+        assert settings() == before

@@ -17,6 +17,7 @@
 struct dump {
     uint64_t queues;
     bool with_topology, has_topology;
+    bool is_from_backup; /* which does not have the server's defaults */
 };
 
 static bool print(void *ctx, const struct json *queue) {
@@ -34,8 +35,8 @@ static bool print(void *ctx, const struct json *queue) {
     yaml_add_text(reply_text(queue, "queue"), &text);
     buf_add_str(&text, ":\n");
     /* A file that listed the server's defaults would make them the queue's own. */
-    struct json *declared =
-        json_get(queue, "server_defaults") != NULL ? declared_policy_of(queue) : NULL;
+    const bool may_inherit = d->is_from_backup || json_get(queue, "server_defaults") != NULL;
+    struct json *declared = may_inherit ? declared_policy_of(queue) : NULL;
     const struct json *policy = declared != NULL ? declared : json_get(queue, "policy");
     if (json_is(policy, JSON_OBJECT))
         yaml_add_object(policy, 4, &text);
@@ -82,7 +83,7 @@ static int dump_backup(const struct cli *cli, const char *path, char **queues) {
     struct backup_export x = {.queue = span_str(queues[0]),
                               .is_definition = true,
                               .write = print_text,
-                              .ctx = &(struct dump){0}};
+                              .ctx = &(struct dump){.is_from_backup = true}};
     enum err err = backup_export(&x, path);
     if (err == ERR_NO_QUEUE) {
         cli_error(cli, "%s: the backup has no such queue", queues[0]);
