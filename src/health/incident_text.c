@@ -236,6 +236,10 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         buf_add_str(out, "check that the workers can finish a message");
     else if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
         add_fix(v, key, out);
+    else if (v->late_reason == LATE_BACKLOG && v->is_push)
+        buf_add_str(
+            out,
+            "check whether the endpoint is slow or throttles, and that the setting push is on; then raise max_processing");
     else
         buf_add_str(out, steps[v->late_reason]);
     if (has_reason && v->late_reason == LATE_PAUSED)

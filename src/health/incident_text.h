@@ -23,6 +23,7 @@ struct incident_view {
     uint64_t message_id;
     struct scope_text worker;
     struct schedule_fault schedule;
+    bool is_push;
     bool has_auto_delete_on_idle; /* the setting of Service Bus */
 };
 

@@ -196,6 +196,7 @@ uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
         stage = DUE_READY; /* it is late because it waited for a worker */
     v->age_ms = age_ms;
     v->late_reason = health_late_reason(&f, stage);
+    v->is_push = q->effective.is_push;
     if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
         v->cause = retried_cause(e, q, v->incident);
     if (v->late_reason != LATE_PAUSED && v->cause == 0 && began_in_downtime(e, v, now))

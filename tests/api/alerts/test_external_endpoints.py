@@ -290,3 +290,4 @@ def test_a_server_that_makes_no_calls_pages(site, customers, is_snoozed):
     some.send()
     site.run(HOUR, MINUTE, MINUTE)
     assert states(site) == [PAGE] * (not is_snoozed)
+    assert "the setting push is on" in site.client.queue("c0").info()["health"]["incidents"][0]["next_step"]
