@@ -367,7 +367,7 @@ bool unhealthy_persists(const struct watch *w, const struct incident *part, stru
     if (has_excess(&h) && part->cause == PART_OUTAGE)
         return has_outage(&h) || h.awaits_success ||
                now - h.objectives.excess.died_at < HEALTH_SILENCE_MS;
-    return is_bad;
+    return is_bad || engine_incidents(e, watch_name(w)).expects_incident;
 }
 
 /* PagerDuty announces no recovery, and its incident must end with its problem. */

@@ -23,6 +23,7 @@ struct incident_list {
     size_t count;
     int64_t
         succeeded_at; /* the queue's last success; it may miss those from before the server started */
+    bool expects_incident; /* a death that the queue does not tolerate is about to be judged */
 };
 /* As of the last review. Empty for a missing or deleted queue. */
 struct incident_list engine_incidents(const struct engine *e, struct span queue);

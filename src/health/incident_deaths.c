@@ -467,10 +467,11 @@ static bool note_if_known(struct incident_state *s, const struct objectives *o,
                           const struct death_note *death, int64_t now) {
     struct objective_incident *taker =
         triage_find_page(s, o, death->error, death->is_placeholder, now);
+    const bool is_accepted = death->is_acknowledged || triage_mutes_deaths(s, o, death->is_muted);
     if (taker == NULL || taker->kind != INCIDENT_UNATTENDED)
-        return death->is_acknowledged;
+        return is_accepted;
     taker->harm.harmed_at = MAX(taker->harm.harmed_at, now);
-    return death->is_acknowledged || death_limit_of(o, s->lacks_successes).allowed > 0;
+    return is_accepted || death_limit_of(o, s->lacks_successes).allowed > 0;
 }
 
 void incidents_note_death(struct incident_state *s, const struct death_facts *d, int64_t now,
@@ -612,6 +613,13 @@ static bool has_pending_deaths(const struct incident_state *s, struct error_id e
     return false;
 }
 
+bool incidents_expect_one(const struct incident_state *s, const struct objectives *o) {
+    for (uint32_t i = 0; i < s->pending_count; i++)
+        if (s->pending[i].judge_at != 0 && !s->pending[i].is_known)
+            return death_limit_of(o, s->lacks_successes).allowed == 0;
+    return false;
+}
+
 /* A surge may have divided them between two incidents. */
 static bool owns_resent(struct incident_state *s, const struct objective_incident *incident,
                         const struct resent_letters *r) {
@@ -650,6 +658,15 @@ static void ask_for_letters(struct incident_state *s, const struct incident_fact
         x->letters = MIN(x->letters, MAX(x->harm.deaths - x->harm.lost, 1));
 }
 
+/* A surge or an outage that began after the mute has more deaths than are ever tolerated, and stays open while it is active. */
+static bool is_ended_by_mute(const struct incident_state *s, const struct incident_facts *f,
+                             const struct objective_incident *incident) {
+    if (incident->is_active && incident->harm.deaths > SURGE_TOLERATED_DEATHS)
+        return false;
+    return triage_mutes_deaths(s, &f->objectives,
+                               error_facts_of(&f->deaths, incident->harm.error, f->now).is_muted);
+}
+
 void deaths_review(struct incident_state *s, const struct incident_facts *f) {
     const bool has_limit = objectives_limit_deaths(&f->objectives);
     if (!has_limit) {
@@ -667,7 +684,8 @@ void deaths_review(struct incident_state *s, const struct incident_facts *f) {
             continue;
         const bool has_loss = harm->lost > 0 && f->now - harm->harmed_at < INCIDENT_LOSS_MS;
         const bool continues = incident->is_active && has_pending_deaths(s, harm->error);
-        if (!has_limit || (incident->letters == 0 && !has_loss && !continues)) /* I4 */
+        if (!has_limit || (incident->letters == 0 && !has_loss && !continues) ||
+            is_ended_by_mute(s, f, incident)) /* I4 */
             triage_end_incident(s, &f->deaths, i, f->now);
     }
 }

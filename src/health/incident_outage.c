@@ -37,9 +37,10 @@ static bool is_reported(const struct incident_state *s, struct error_id error) {
 /* True if no other rule would page for these deaths. */
 static bool are_deaths_taken(const struct incident_state *s, const struct incident_facts *f) {
     const struct error_facts facts = error_facts_of(&f->deaths, s->streak.error, f->now);
-    return facts.is_acknowledged || (triage_extends_page(s, &f->objectives, facts.is_placeholder) &&
-                                     triage_find_page(s, &f->objectives, s->streak.error,
-                                                      facts.is_placeholder, f->now) != NULL);
+    return facts.is_acknowledged || triage_mutes_deaths(s, &f->objectives, facts.is_muted) ||
+           (triage_extends_page(s, &f->objectives, facts.is_placeholder) &&
+            triage_find_page(s, &f->objectives, s->streak.error, facts.is_placeholder, f->now) !=
+                NULL);
 }
 
 static void open_for_deaths(struct incident_state *s, int64_t now) {
@@ -53,6 +54,11 @@ static void open_for_deaths(struct incident_state *s, int64_t now) {
     s->must_count_letters = true;
 }
 
+static void leave_page(struct objective_incident *late) {
+    late->page = late->id;
+    late->is_taken = false;
+}
+
 static void review_late_messages(struct incident_state *s, const struct incident_facts *f) {
     struct objective_incident *late = incident_list_find(s, INCIDENT_LATE, ERROR_MIXED);
     if (late == NULL || !error_id_is_known(late->first_error))
@@ -60,8 +66,7 @@ static void review_late_messages(struct incident_state *s, const struct incident
     mark_reporting_pages(s, late->first_error);
     if (is_reported(s, late->first_error) || !late->is_taken || f->newest_late_at == 0)
         return;
-    late->page = late->id;
-    late->is_taken = false;
+    leave_page(late);
     late->has_outage = true;
 }
 
@@ -76,6 +81,10 @@ static void review_deaths(struct incident_state *s, const struct incident_facts 
 }
 
 void outage_review(struct incident_state *s, const struct incident_facts *f) {
+    struct objective_incident *late = incident_list_find(s, INCIDENT_LATE, ERROR_MIXED);
+    if (late != NULL && f->late_without_success >= OUTAGE_LATE_MESSAGES &&
+        triage_is_on_quiet_page(s, late))
+        leave_page(late);
     if (s->lacks_successes || deaths_in_a_row(s) + f->late_without_success <= TOLERATED_MESSAGES)
         return;
     review_late_messages(s, f);

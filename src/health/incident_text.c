@@ -161,7 +161,9 @@ static void describe_dying(const struct incident_view *v, struct buf *out) {
 
 static void describe_kept_page(const struct incident_view *v, struct buf *out) {
     if (v->incident->letters == 0) {
-        buf_add_str(out, "its cause is acknowledged");
+        buf_add_str(out, v->error.is_acknowledged
+                             ? "its cause is acknowledged"
+                             : "its acknowledgement has run out, and its dead letters remain");
         return;
     }
     describe_unattended(v->incident->letters, out);
@@ -394,6 +396,8 @@ static void describe_own_end(const struct incident_view *v, struct buf *out) {
             out,
             v->incident->letters > 0
                 ? "its dead letters are discarded or successfully redriven, or its cause is resolved or muted"
+            : v->declared.triage_ms != 0
+                ? "its cause is resolved or muted, or its last letter is discarded or redriven"
                 : "its cause is resolved, its last letter is discarded or redriven, or the acknowledgement ends");
         return;
     case INCIDENT_SILENT:

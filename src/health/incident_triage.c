@@ -14,6 +14,11 @@ static bool tolerates_no_death(const struct incident_state *s, const struct obje
     return limit.is_set && limit.allowed == 0;
 }
 
+bool triage_mutes_deaths(const struct incident_state *s, const struct objectives *o,
+                         bool is_muted) {
+    return is_muted && o->triage_ms != 0 && tolerates_no_death(s, o);
+}
+
 /* -- further harm ------------------------------------------------------------------------------ */
 
 /* A cause without an error also collects every later outage. */
@@ -65,6 +70,31 @@ bool triage_join_page(struct incident_state *s, const struct death_facts *d, int
     return taker != NULL;
 }
 
+bool triage_join_quiet_page(struct incident_state *s, const struct incident_facts *f,
+                            struct objective_incident *late) {
+    const struct error_facts facts = error_facts_of(&f->deaths, late->first_error, f->now);
+    if (!error_id_is_known(late->first_error) ||
+        !triage_extends_page(s, &f->objectives, facts.is_placeholder) ||
+        f->late_without_success >= OUTAGE_LATE_MESSAGES)
+        return false;
+    for (struct objective_incident *x = s->open; x < late; x++) {
+        if (x->kind == INCIDENT_UNATTENDED && error_id_equal(x->harm.error, late->first_error)) {
+            late->page = x->page;
+            x->has_outage = false; /* that one is over, so the next must page */
+            return true;
+        }
+    }
+    return false;
+}
+
+bool triage_is_on_quiet_page(const struct incident_state *s,
+                             const struct objective_incident *late) {
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (x != late && x->page == late->page && x->is_active)
+            return false;
+    return late->is_taken;
+}
+
 /* -- the end of an incident -------------------------------------------------------------------- */
 
 /* Another incident with the same page and error, or NULL. */
@@ -79,7 +109,7 @@ static struct objective_incident *find_sibling(const struct incident_state *s,
 
 /* I9 */
 static bool keeps_page_open(struct error_facts facts) {
-    return facts.is_acknowledged || facts.has_unattended_letters;
+    return facts.awaits_fix || facts.has_unattended_letters;
 }
 
 void triage_end_incident(struct incident_state *s, const struct death_facts *d, uint32_t index,
@@ -175,7 +205,7 @@ void triage_review(struct incident_state *s, const struct incident_facts *f) {
         incident->letters = f->objectives.triage_ms != 0 ? f->count_letters(f->ctx, incident) : 0;
         incident->is_active = !error_id_is_mixed(incident->harm.error) &&
                               takes_harm(s, &f->objectives, incident, facts.is_placeholder, f->now);
-        if (incident->letters == 0 && !facts.is_acknowledged)
+        if (incident->letters == 0 && !facts.awaits_fix)
             incident_list_end(s, i);
     }
 }

@@ -7,6 +7,8 @@
 /* True if a page of this error stays active for `triage_ms` instead of INCIDENT_QUIET_MS. */
 bool triage_extends_page(const struct incident_state *s, const struct objectives *o,
                          bool is_placeholder);
+/* True if a mute works like an acknowledgement, because a queue that tolerates no death has no share to count its deaths against. */
+bool triage_mutes_deaths(const struct incident_state *s, const struct objectives *o, bool is_muted);
 /* The newest incident of this error whose page takes further harm from it, or NULL. */
 struct objective_incident *triage_find_page(const struct incident_state *s,
                                             const struct objectives *o, struct error_id error,
@@ -15,6 +17,11 @@ struct objective_incident *triage_find_page(const struct incident_state *s,
 bool triage_note_late_death(struct incident_state *s, const struct death_note *death, int64_t now);
 /* Moves the newest incident to such a page. False if there is none. */
 bool triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now);
+/* Moves a new late incident to a page that is open for its error, but has been quiet. False if there is none. */
+bool triage_join_quiet_page(struct incident_state *s, const struct incident_facts *f,
+                            struct objective_incident *late);
+/* True if only inactive incidents share its page. */
+bool triage_is_on_quiet_page(const struct incident_state *s, const struct objective_incident *late);
 /* I9. Call it instead of incident_list_end once the harm of an incident is over. */
 void triage_end_incident(struct incident_state *s, const struct death_facts *d, uint32_t index,
                          int64_t now);

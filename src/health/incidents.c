@@ -67,7 +67,9 @@ static void share_page(struct incident_state *s, const struct incident_facts *f,
     incident->first_error = f->error_of(f->ctx, incident);
     incident_list_share_page(s, incident);
     if (incident->page == incident->id && !f->lacks_workers)
-        incident->is_taken = triage_join_page(s, &f->deaths, f->now);
+        incident->is_taken =
+            triage_join_page(s, &f->deaths, f->now) ||
+            (incident->kind == INCIDENT_LATE && triage_join_quiet_page(s, f, incident));
     for (const struct objective_incident *x = s->open;
          x < incident && incident->page == incident->id; x++)
         if (is_same_delay(x, incident))

@@ -9,14 +9,14 @@
  *    errors do not count, and where no death is tolerated, those of one page count as one, up to twelve in all.
  * I3 An incident that has become inactive takes no more harm, so it hides nothing. Only with `triage_ms` can its page still take a new
  *    incident of the same error (incident_triage.h).
- * I4 A death ends no incident. Where no death is tolerated, nothing ends one while a letter of it is stored.
+ * I4 A death ends no incident. Where no death is tolerated, only a mute ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident. It can have incidents of several kinds.
  * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
  *    INCIDENT_SCHEDULE_PAGES_MAX pages about schedules.
  * I7 Deaths are judged at the end of their minute, however often the functions are called.
  * I8 No event lowers a count of unresolved letters or late messages. The review asks for those of each incident.
- * I9 No page ends while its error is acknowledged or, with `triage_ms`, has unattended letters. Its last incident of that error becomes
- *    one of the kind INCIDENT_UNATTENDED instead. */
+ * I9 No page ends while its error is acknowledged or, with `triage_ms`, has letters that are unattended or only acknowledged. Its
+ *    last incident of that error becomes one of the kind INCIDENT_UNATTENDED instead. */
 #pragma once
 
 #include "base/bytes.h"
@@ -30,6 +30,8 @@ enum {
     INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
     INCIDENT_INACTIVE_MAX = 16,          /* of one kind */
     INCIDENT_SCHEDULE_PAGES_MAX = 16,
+    OUTAGE_LATE_MESSAGES =
+        3, /* without a success, which no acknowledgement, mute or quiet page hides */
     INCIDENT_ACTIVE_MAX = 15,      /* besides those about schedules */
     INCIDENT_RESENT_IDS_MAX = 256, /* the widest range of ids that the review may look up */
 };
@@ -164,6 +166,8 @@ void incidents_release(struct incident_state *s);
 struct error_facts {
     bool is_acknowledged; /* one of them is */
     bool is_placeholder;  /* their failures came without an error */
+    /* One is acknowledged, and nobody has discarded its last letter. With `triage_ms`, its letters also outlast the acknowledgement. */
+    bool awaits_fix;
     /* Only with `triage_ms`: */
     bool is_muted; /* all of them are */
     bool has_unattended_letters;
@@ -203,7 +207,7 @@ struct death_note {
     int64_t due_at; /* of the message, or 0 */
     bool leaves_no_letter;
     bool awaits_error; /* it has a placeholder, which a report may still replace */
-    bool is_placeholder, is_acknowledged; /* of its own cause */
+    bool is_placeholder, is_acknowledged, is_muted; /* of its own cause */
 };
 void incidents_note_death(struct incident_state *s, const struct death_facts *d, int64_t now,
                           const struct death_note *death);
@@ -299,6 +303,8 @@ const struct objective_incident *incidents_find_report(const struct incident_sta
                                                        const struct death_facts *d,
                                                        struct error_id error, int64_t died_at,
                                                        int64_t now);
+/* True if no death is tolerated, and one that will open or join an incident awaits its judgement (I7). */
+bool incidents_expect_one(const struct incident_state *s, const struct objectives *o);
 unsigned incidents_count_active(const struct incident_state *s, enum incident_kind kind);
 /* NULL if there is none. */
 const struct objective_incident *incidents_find_active(const struct incident_state *s,

@@ -85,6 +85,7 @@ static struct error_facts error_facts(void *ctx, struct error_id error, int64_t 
     const struct world *w = ctx;
     const uint64_t name = error.cause != 0 ? error.cause : error.title_hash;
     return (struct error_facts){.is_acknowledged = now < w->causes[name].acknowledged_until,
+                                .awaits_fix = now < w->causes[name].acknowledged_until,
                                 .is_placeholder = name == '?',
                                 .is_muted =
                                     w->facts.objectives.triage_ms != 0 && w->causes[name].is_muted,

@@ -341,10 +341,11 @@ const struct command group_command = {
         "A unique prefix of the key is sufficient. The state, owner and note are kept when the group\n"
         "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n\n"
         "Use --ack for a bug that you will fix. Its page stays open, and it sends no further one unless its deaths\n"
-        "grow tenfold. That ends early when you resolve the cause, or redrive or discard its last letter. Without\n"
-        "--for, a cause that has no error is acknowledged only until 30 minutes pass without a death.\n\n"
-        "Use --mute for failures that you expect. They send no alerts, but still count against dead_share. In a\n"
-        "queue without the objective triage_seconds, they also count against finish_seconds.\n\n"
+        "grow tenfold. That ends early when you resolve the cause, or redrive its last letter. Without --for,\n"
+        "a discard of that letter ends it too, and a cause that has no error is acknowledged only until 30 minutes\n"
+        "pass without a death.\n\n"
+        "Use --mute for failures that you expect. They send no alerts, but still count against a dead_share above 0.\n"
+        "In a queue without the objective triage_seconds, they also count against finish_seconds.\n\n"
         "Neither hides an outage: three late messages without a success still page.\n",
     .examples =
         "  nixie group v3:0123\n"

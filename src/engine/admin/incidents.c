@@ -138,9 +138,9 @@ struct incident_list engine_incidents(const struct engine *e, struct span queue)
     const struct queue *q = queue_in_use(&e->st, queue);
     if (q == NULL)
         return (struct incident_list){0};
-    return (struct incident_list){q->objective_state.incidents.open,
-                                  q->objective_state.incidents.open_count,
-                                  q->objective_state.incidents.succeeded_at};
+    const struct incident_state *s = &q->objective_state.incidents;
+    return (struct incident_list){s->open, s->open_count, s->succeeded_at,
+                                  incidents_expect_one(s, &q->effective.objectives)};
 }
 
 struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,

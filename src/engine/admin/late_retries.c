@@ -6,7 +6,7 @@
 
 #include <sys/param.h>
 
-enum { VISITS_MAX = 8192, EXCUSED_CAUSES_MAX = 64, OUTAGE_MESSAGES = 3 };
+enum { VISITS_MAX = 8192, EXCUSED_CAUSES_MAX = 64 };
 
 struct excused_cause {
     const struct retry_cause *retries;
@@ -33,8 +33,8 @@ static void list_excused(struct walk *w, const struct queue *q, int64_t now) {
         const uint64_t key = c->image.key;
         const bool is_muted =
             q->effective.objectives.triage_ms != 0 && retrying_rules(w->engine, c)->is_muted;
-        if (c->count > 0 && (is_muted || (group_is_acknowledged(st, cause_primary(st, key), now) &&
-                                          cause_has_letters(st, key)))) {
+        if (c->count > 0 &&
+            (is_muted || cause_excuses_late_messages(st, cause_primary(st, key), now))) {
             w->excused[w->excused_count++] = (struct excused_cause){c, is_muted};
             w->excused_messages += c->count;
         }
@@ -117,7 +117,7 @@ void late_retries_review(const struct engine *e, struct queue *q, int64_t finish
     list_excused(&w, q, now);
     const bool is_complete = visit_set(&w, q, SET_PROCESSING) && visit_set(&w, q, SET_READY) &&
                              visit_set(&w, q, SET_WAITING);
-    const bool is_outage = w.found.without_success >= OUTAGE_MESSAGES ||
+    const bool is_outage = w.found.without_success >= OUTAGE_LATE_MESSAGES ||
                            (!is_complete && w.succeeded_at < w.late_until);
     w.found.has_excused &= !is_outage && (is_complete || w.excused_messages == q->retrying);
     if (w.found.has_excused)

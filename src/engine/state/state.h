@@ -241,7 +241,13 @@ struct version_use {
 };
 
 /* How the latest letter has left a cause (store/cause_status.h). */
-enum letter_departure { DEPARTURE_UNKNOWN, DEPARTURE_BY_PERSON, DEPARTURE_AUTOMATIC };
+/* A person has redriven or discarded it, or else a consumer or a policy has removed it. */
+enum letter_departure {
+    DEPARTURE_UNKNOWN,
+    DEPARTURE_REDRIVEN,
+    DEPARTURE_DISCARDED,
+    DEPARTURE_AUTOMATIC
+};
 
 /* A cause group. Without an image (while the log is read) its position is 0. */
 struct group {

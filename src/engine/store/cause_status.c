@@ -93,8 +93,22 @@ bool cause_lacks_error(const struct record_group *cause) {
            error_is_placeholder(cause->error_class, cause->title, (struct span){0});
 }
 
+static bool is_by_person(enum letter_departure departure) {
+    return departure == DEPARTURE_REDRIVEN || departure == DEPARTURE_DISCARDED;
+}
+
 bool cause_was_cleared(const struct engine_state *st, const struct group *cause) {
-    return cause->last_departure == DEPARTURE_BY_PERSON && !cause_has_letters(st, cause->image.key);
+    const bool outlasts_discard =
+        cause->image.state == GROUP_ACKNOWLEDGED && cause->image.acknowledged_ms != 0;
+    if (cause->last_departure == DEPARTURE_DISCARDED && outlasts_discard)
+        return false;
+    return is_by_person(cause->last_departure) && !cause_has_letters(st, cause->image.key);
+}
+
+bool cause_excuses_late_messages(const struct engine_state *st, const struct group *cause,
+                                 int64_t now) {
+    return group_is_acknowledged(st, cause, now) &&
+           (cause->image.acknowledged_ms != 0 || cause_has_letters(st, cause->image.key));
 }
 
 /* The end of the first INCIDENT_QUIET_MS without a death that ends after `from`, or else `limit`. */
@@ -144,7 +158,7 @@ void cause_note_departure(struct engine *e, const struct slot *s, enum letter_de
     if (cause == NULL)
         return;
     group_at(&e->st, cause->place)->last_departure = departure;
-    if (departure == DEPARTURE_BY_PERSON && cause->image.state == GROUP_ACKNOWLEDGED) {
+    if (is_by_person(departure) && cause->image.state == GROUP_ACKNOWLEDGED) {
         struct queue *q = queue_at(&e->st, cause->queue);
         q->must_review_acknowledgements = true;
         queue_note_health(&e->st, q);
@@ -170,6 +184,16 @@ bool group_has_unattended_letters(const struct engine_state *st, const struct gr
            (g->open > 0 && cause->image.last_seen > attended_until);
 }
 
+static bool awaits_fix(const struct engine_state *st, const struct group *cause, bool has_triage,
+                       int64_t now) {
+    if (cause->image.state != GROUP_ACKNOWLEDGED)
+        return false;
+    const bool is_acknowledged = group_is_acknowledged(st, cause, now);
+    if (cause_has_letters(st, cause->image.key))
+        return is_acknowledged || (has_triage && !cause->image.rules.is_muted);
+    return is_acknowledged && cause->last_departure != DEPARTURE_DISCARDED;
+}
+
 static struct error_facts error_facts(void *ctx, struct error_id error, int64_t now) {
     const struct death_context *c = ctx;
     const bool has_triage = c->queue->effective.objectives.triage_ms != 0;
@@ -182,6 +206,7 @@ static struct error_facts error_facts(void *ctx, struct error_id error, int64_t 
         facts.is_acknowledged |= group_is_acknowledged(c->st, cause, now);
         facts.is_placeholder |= cause_lacks_error(&cause->image);
         facts.has_unattended_letters |= has_triage && group_has_unattended_letters(c->st, g);
+        facts.awaits_fix |= awaits_fix(c->st, cause, has_triage, now);
         has_muted |= cause->image.rules.is_muted;
         has_unmuted |= !cause->image.rules.is_muted && g->count + g->open > 0;
     }

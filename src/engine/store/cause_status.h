@@ -8,12 +8,15 @@
 bool cause_lacks_error(const struct record_group *cause);
 /* Including those that are being redriven. */
 bool cause_has_letters(const struct engine_state *st, uint64_t key);
-/* True if a person has redriven or discarded its last letter. */
+/* True if a person has redriven or discarded its last letter. A discard does not count under an acknowledgement with a duration. */
 bool cause_was_cleared(const struct engine_state *st, const struct group *cause);
 /* The end of its acknowledgement, which may have passed; or 0. */
 int64_t cause_acknowledged_until(const struct engine_state *st, const struct group *cause);
 /* For any group of a cause, or NULL. */
 bool group_is_acknowledged(const struct engine_state *st, const struct group *g, int64_t now);
+/* True if it is acknowledged, and has letters or a declared duration. `cause` may be NULL. */
+bool cause_excuses_late_messages(const struct engine_state *st, const struct group *cause,
+                                 int64_t now);
 /* The letters that have died by this time need no attention. TIME_NEVER for a muted cause. */
 int64_t cause_attended_until(const struct engine_state *st, const struct group *cause);
 

@@ -38,11 +38,13 @@ static void add_death(const struct engine *e, struct queue *q, int64_t now,
 
 struct death_note death_note_of(const struct engine *e, const struct group *cause,
                                 int64_t died_at) {
-    return (struct death_note){.error = group_error(&e->st, cause),
-                               .died_at = died_at,
-                               .leaves_no_letter = cause == NULL,
-                               .is_placeholder = cause == NULL || cause_lacks_error(&cause->image),
-                               .is_acknowledged = group_is_acknowledged(&e->st, cause, died_at)};
+    return (struct death_note){
+        .error = group_error(&e->st, cause),
+        .died_at = died_at,
+        .leaves_no_letter = cause == NULL,
+        .is_placeholder = cause == NULL || cause_lacks_error(&cause->image),
+        .is_acknowledged = group_is_acknowledged(&e->st, cause, died_at),
+        .is_muted = cause != NULL && cause_primary(&e->st, cause->image.key)->image.rules.is_muted};
 }
 
 void objectives_note_success(struct engine *e, struct queue *q, int64_t now, bool is_resent) {
@@ -275,7 +277,10 @@ void objectives_note_change(struct engine *e, const struct record_state *r) {
     if (event == EVENT_DISCARDED || event == EVENT_SUCCEEDED) {
         const bool is_by_person =
             event == EVENT_DISCARDED ? !is_by_policy : s->is_resent || r->image.letter.is_outbound;
-        cause_note_departure(e, s, is_by_person ? DEPARTURE_BY_PERSON : DEPARTURE_AUTOMATIC);
+        cause_note_departure(e, s,
+                             !is_by_person              ? DEPARTURE_AUTOMATIC
+                             : event == EVENT_DISCARDED ? DEPARTURE_DISCARDED
+                                                        : DEPARTURE_REDRIVEN);
     }
     if (!e->st.has_had_objectives)
         return;
@@ -303,7 +308,7 @@ void objectives_note_message(struct engine *e, const struct record_message *r) {
     const uint32_t i = slot_find(&e->st, r->how == MESSAGE_COPIED ? r->parent_id : r->id);
     if (i == 0)
         return;
-    cause_note_departure(e, slot_at(&e->st, i), DEPARTURE_BY_PERSON);
+    cause_note_departure(e, slot_at(&e->st, i), DEPARTURE_REDRIVEN);
     const struct letter *l = slot_letter(&e->st, slot_at(&e->st, i));
     struct queue *q = note_owner(e, cause_of(e, l));
     if (q == NULL || q->number == r->queue)
@@ -332,7 +337,7 @@ void objectives_note_removal(struct engine *e, const struct record_gone *r) {
         r->cause == GONE_PURGED || r->cause == GONE_CLEARED || r->cause == GONE_QUEUE_DELETED;
     for (uint32_t i = 0; i < r->count; i++) {
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->ids[i]));
-        cause_note_departure(e, s, is_by_operator ? DEPARTURE_BY_PERSON : DEPARTURE_AUTOMATIC);
+        cause_note_departure(e, s, is_by_operator ? DEPARTURE_DISCARDED : DEPARTURE_AUTOMATIC);
         if (!e->st.has_had_objectives)
             continue;
         if (is_by_operator)

@@ -84,7 +84,7 @@ def test_its_letters_keep_no_other_incident_open(start):
 @pytest.mark.parametrize("end", ["resolve", "reopen", "discard", "redrive", "purge"])
 def test_it_ends_when_a_person_has_dealt_with_the_cause(site, end):
     [letter] = site.process([DIE])
-    site.acknowledge(for_seconds=7 * DAY)
+    site.acknowledge(**({} if end in ("discard", "purge") else {"for_seconds": 7 * DAY}))
     if end in ("resolve", "reopen"):
         site.mark(state="resolved" if end == "resolve" else "open")
     elif end == "discard":
@@ -186,3 +186,28 @@ def test_a_tenfold_day_is_a_surge(site, before, pages):
             site.process([DIE, SUCCEED, SUCCEED])
             site.wait(HOUR)
         assert site.at_pagerduty() == [True] * pages
+
+
+def test_the_page_stays_open_when_its_acknowledgement_runs_out(start):
+    site = Triage(start, *DURABLE)
+    site.process([DIE])
+    site.wait(HOUR + MINUTE)
+    site.acknowledge()
+    site.succeed()
+    site.wait(7 * DAY)
+    site.restart()
+    assert site.at_pagerduty() == [True] and "its dead letters remain" in site.incidents()[0]["summary"]
+    site.mark(state="resolved")
+    assert site.at_pagerduty() == [False]
+
+
+@pytest.mark.parametrize("options, pages", [({"for_seconds": 30 * DAY}, []), ({}, [True])])
+def test_a_declared_duration_outlasts_a_discard(start, options, pages):
+    site = Triage(start, **SLOW_RETRIES)
+    site.exhaust()
+    site.acknowledge(**options)
+    site.purge()
+    site.succeed()
+    site.fail()
+    site.poll(2 * HOUR)
+    assert site.at_pagerduty() == pages

@@ -515,3 +515,14 @@ def test_a_cause_whose_letters_have_all_been_redriven_is_not_new_when_it_goes_on
     shop.run(60, orders=0)
     shop.run(60, down)
     assert [document["summary"].partition(" - ")[0] for document in shop.documents()] == ["Timeout: no"]
+
+
+@pytest.mark.parametrize("attempts", range(11, 18))
+def test_no_recovery_comes_between_a_crash_loop_and_the_judgement_of_its_death(serve, endpoint, attempts):
+    shop = Shop(serve(), max_retries=attempts, objectives={"dead_share": 0}, alerts=[alert(endpoint, "json", "unhealthy")])
+    report = {"message_id": "unknown", "error_class": "Timeout", "error": "no"}  # from now on, a death without an error waits for one
+    assert shop.client.post(shop.queue.path + "/errors", report).status < 300
+    while not shop.queue.counts()["dead"]:
+        shop.run(STEP, lambda n, *_: CRASH if n == 20 else None)
+    shop.run(150)
+    assert [document["state"] for document in shop.documents()] == ["degraded"]

@@ -287,7 +287,7 @@ def test_a_page_takes_harm_for_a_day_from_the_last_death(start):
     site.exhaust()
     site.succeed()
     site.wait(DAY + HOUR)
-    site.fail()
+    site.fail(3)
     site.poll(HOUR)
     assert site.at_pagerduty() == [True, True]
 
@@ -442,3 +442,36 @@ def test_each_large_cause_of_a_burst_keeps_the_page_open(start, others, stays_op
     eventually(lambda: jobs.is_done(job))
     site.wait(2 * MINUTE)
     assert site.at_pagerduty() == [stays_open]
+
+
+@pytest.mark.parametrize("late, pages", [(2, 1), (3, 2)])
+@pytest.mark.parametrize("gap", [0, 10 * MINUTE])
+def test_a_quiet_page_takes_late_messages_until_they_are_an_outage(start, late, pages, gap):
+    site = Triage(start, **SLOW_RETRIES)
+    site.exhaust()
+    site.poll(2 * HOUR)
+    site.succeed()
+    site.poll(3 * DAY)
+    for _ in range(late):
+        site.fail()
+        site.wait(gap)
+    for _ in range(8):
+        site.poll(10 * MINUTE)
+    assert site.at_pagerduty() == [True] * pages
+
+
+def test_a_muted_cause_pages_only_for_an_outage_where_no_death_is_tolerated(start):
+    site = Triage(start, objectives={**RECOMMENDED, "dead_share": 0})
+    site.process([DIE])
+    site.wait(MINUTE)
+    site.mark(muted=True)
+    for _ in range(3):
+        site.succeed()
+        site.wait(HOUR)
+        site.process([DIE])
+    site.succeed()
+    assert site.at_pagerduty() == [False]
+    for _ in range(12):
+        site.process([DIE])
+        site.wait(5 * MINUTE)
+    assert site.at_pagerduty() == [False, True]

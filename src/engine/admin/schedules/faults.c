@@ -116,11 +116,11 @@ struct schedule_fault schedule_miss_of(const struct engine *e, const struct queu
 /* A dead run stays acknowledged when its cause is resolved or the acknowledgement ends. */
 static bool is_acknowledged(const struct engine *e, const struct schedule_fault *miss,
                             const struct group *cause, int64_t now) {
-    if (cause == NULL || !cause_has_letters(&e->st, miss->cause))
-        return false;
-    return group_is_acknowledged(&e->st, cause, now) ||
-           (miss->kind == SCHEDULE_RUN_DIED && !cause->image.rules.is_muted &&
-            cause->image.last_seen <= cause_attended_until(&e->st, cause));
+    if (cause_excuses_late_messages(&e->st, cause, now))
+        return true;
+    return cause != NULL && cause_has_letters(&e->st, miss->cause) &&
+           miss->kind == SCHEDULE_RUN_DIED && !cause->image.rules.is_muted &&
+           cause->image.last_seen <= cause_attended_until(&e->st, cause);
 }
 
 struct schedule_facts schedule_facts_of(const struct engine *e, const struct queue *q,
