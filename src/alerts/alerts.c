@@ -565,7 +565,10 @@ struct server_alerting alerts_describe(const struct alerts *a) {
         facts.alerts = a;
         facts.is_snoozed = is_snoozed;
         facts.external_outage_since =
-            server_alerts_problem_since(a->server, PROBLEM_EXTERNAL_ENDPOINTS);
+            server_alerts_problem_since(a->server, PROBLEM_EXTERNAL_ENDPOINTS, "");
+        facts.has_external_relapse =
+            server_alerts_problem_since(a->server, PROBLEM_EXTERNAL_ENDPOINTS,
+                                        EXTERNAL_RELAPSE_SUBJECT) != 0;
         facts.backups = server_alerts_backup_expectation(a->server);
     }
     return facts;

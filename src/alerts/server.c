@@ -624,7 +624,8 @@ struct backup_expectation server_alerts_backup_expectation(const struct server_a
     return s->backups;
 }
 
-int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind) {
-    const struct problem *p = find_problem(s, key_of(kind, span_str("")));
+int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind,
+                                    const char *subject) {
+    const struct problem *p = find_problem(s, key_of(kind, span_str(subject)));
     return p != NULL ? p->since : 0;
 }

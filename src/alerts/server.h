@@ -20,7 +20,8 @@ struct watch *server_alerts_watch(const struct server_alerts *s);
 const char *server_alerts_host(const struct server_alerts *s);
 struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s);
 /* The start of the open problem of a kind without subjects, or 0. */
-int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind);
+int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind,
+                                    const char *subject);
 /* Runs the checks, and raises the alerts and recoveries that are due. */
 void server_alerts_check(struct server_alerts *s, struct server_checks checks, int64_t now);
 /* Stores a change of the receivers that fail. Call it in the turn of each delivery, because a stop may precede the next check. */

@@ -1,8 +1,8 @@
 /* Builds the texts of findings, and lists the checks that doctor_check_queue runs. Internal to src/doctor/. */
 #pragma once
 
-#include "base/shell.h"
 #include "base/number.h"
+#include "base/shell.h"
 #include "doctor/doctor.h"
 #include "model/policy/alert.h"
 

@@ -172,11 +172,14 @@ struct failing_receiver {
 
 struct alerts;
 
+#define EXTERNAL_RELAPSE_SUBJECT "new messages"
+
 /* The settings and the state of the server's alerts. */
 struct server_alerting {
     bool covers_queues; /* it has a receiver whose alerts the queues inherit */
     struct backup_expectation backups;
     int64_t external_outage_since; /* the start of the open problem D186, or 0 */
+    bool has_external_relapse;     /* a second one is open, with the subject below */
     const struct alerts *alerts;   /* for `is_snoozed`; both are NULL without alerts */
     bool (*is_snoozed)(const struct alerts *alerts, struct span queue, int64_t now);
     const struct failing_receiver *failing;

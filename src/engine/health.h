@@ -31,6 +31,9 @@ struct incident_list engine_incidents(const struct engine *e, struct span queue)
 struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,
                                      const struct objective_incident *incident);
 
+/* The time since which its oldest unfinished message has been due, or `now`. */
+int64_t engine_oldest_due_at(const struct engine *e, int64_t now, struct span queue);
+
 /* For a queue with incidents. */
 struct error_facts engine_error_facts(const struct engine *e, int64_t now, struct span queue,
                                       struct error_id error);

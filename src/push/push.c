@@ -55,6 +55,7 @@ struct delivery {
     bool is_damaged;
     struct loop_aside task;
     LIST_ENTRY(delivery) link; /* during the task */
+    bool is_first;             /* of its message */
 };
 
 struct test_call {
@@ -180,7 +181,7 @@ static void on_response(struct webhook_call *call) {
     count_call(e, d);
     if (!d->push->is_stopping && span_equal_str(e->policy.url, call->url)) {
         if (!call->result.is_cancelled)
-            endpoint_history_note_call(&e->history, outcome.error_class,
+            endpoint_history_note_call(&e->history, outcome.error_class, d->is_first,
                                        service_now(d->push->service));
         if (outcome.delay_ms >= WAIT_LOGGED_MS)
             log_warn(
@@ -251,11 +252,12 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
         const struct dispatch_outcome outcome = {.result = DISPATCH_FAILED,
                                                  .error_class = span_str("Configuration"),
                                                  .error = span_str(e->template.error.text)};
-        endpoint_history_note_call(&e->history, outcome.error_class, now);
+        endpoint_history_note_call(&e->history, outcome.error_class, m->deliveries <= 1, now);
         dispatch_complete(dispatch, &outcome);
         return;
     }
     struct delivery *d = mem_alloc(sizeof *d);
+    d->is_first = m->deliveries <= 1;
     d->push = p;
     d->endpoint = e;
     d->dispatch = dispatch;

@@ -7,6 +7,7 @@
 #include "service/service.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     FAILING_MS = 5 * 60 * 1000,
@@ -16,9 +17,15 @@ enum {
     SAME_BATCH_MS =
         5 * 60 * 1000, /* a success this shortly before a failure counts as a later one */
     SETTLING_MS = 15 * 60 * 1000, /* for which a new problem persists at any share */
+    OPENS_PERCENT = 50,
+    STAYS_OPEN_PERCENT = 25,
     FAILING_MIN = 3,
     NAMED_MAX = 3,
 };
+
+static const char FIX[] =
+    "check this server's network, DNS, proxy and setting push, and recent changes of the events and secrets; "
+    "nixie push QUEUE --test shows an endpoint's response, and nixie hurry QUEUE group:KEY ends the waits of the retries of a cause";
 
 struct counted_endpoint {
     bool is_failing;
@@ -36,6 +43,7 @@ struct census {
     bool is_open;
     struct buf endpoints; /* of struct counted_endpoint */
     size_t failing;
+    size_t in_use, relapsed; /* while the problem is open */
 };
 
 static bool was_dormant(const struct endpoint_times *t) {
@@ -55,9 +63,17 @@ static int64_t missing_objective_since(const struct census *c, struct span queue
     if (list.count == 0 || (a->alerts != NULL && a->is_snoozed(a->alerts, queue, c->now)))
         return 0;
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
-        if (x->is_active && (x->kind == INCIDENT_LATE || x->kind == INCIDENT_DYING))
+        if (x->kind == INCIDENT_LATE || (x->kind == INCIDENT_DYING && x->is_active))
             return x->harm.first_at;
     return 0;
+}
+
+/* The problem can stay open for days because of old messages, and must not hide a new outage. */
+static void count_relapse(struct census *c, const struct endpoint_times *t) {
+    const bool has_relapsed = t->has_failed_several && t->succeeded_at >= c->at + SETTLING_MS &&
+                              c->now - t->failing_since >= FAILING_MS;
+    c->relapsed += has_relapsed;
+    c->in_use += has_relapsed || c->now - t->called_at <= CALLED_WITHIN_MS;
 }
 
 static void count_endpoint(void *ctx, struct span queue, const struct endpoint_history *h) {
@@ -67,13 +83,16 @@ static void count_endpoint(void *ctx, struct span queue, const struct endpoint_h
     struct counted_endpoint e = {.queue = queue, .error_class = h->error_class};
     if (t->succeeded_at == 0 || (t->failing_since != 0 && !is_recent))
         return;
+    if (c->is_open)
+        count_relapse(c, t);
     const int64_t missing_since = missing_objective_since(c, queue);
+    const int64_t due_at = engine_oldest_due_at(c->engine, c->now, queue);
     if (t->failing_since != 0 && has_lasted(c, t)) {
         e.is_failing = true;
-        e.at = t->failing_since;
-    } else if (missing_since != 0) {
+        e.at = MIN(t->failing_since, due_at);
+    } else if (missing_since != 0 || (c->is_open && due_at < MAX(c->at, c->now - FAILING_MS))) {
         e.is_failing = true;
-        e.at = missing_since;
+        e.at = missing_since != 0 ? MIN(missing_since, due_at) : due_at;
     } else if (t->failing_since == 0) {
         e.at = is_recent ? TIME_NEVER : t->succeeded_at + SAME_BATCH_MS;
     } else if (!was_dormant(t)) {
@@ -96,13 +115,13 @@ struct share {
 };
 
 /* In a quiet hour, only the broken endpoints are called. So failures count only together with the successes since they began. Returns
- * the largest group of the newest failures that is an outage, or zeros. */
+ * the largest group of the newest failures with more than that share, or zeros. */
 static struct share find_outage(const struct counted_endpoint *sorted, size_t count,
-                                bool needs_majority) {
+                                size_t percent) {
     struct share found = {0}, share = {0};
     while (share.counted < count) {
         if (sorted[share.counted++].is_failing && ++share.failing >= FAILING_MIN &&
-            (!needs_majority || 2 * share.failing > share.counted))
+            100 * share.failing > percent * share.counted)
             found = share;
     }
     return found;
@@ -121,10 +140,22 @@ static void report(const struct counted_endpoint *sorted, struct share share, do
         if (sorted[i].error_class[0] != '\0')
             buf_printf(&c.fact, " (%s)", sorted[i].error_class);
     }
-    buf_add_str(
-        &c.fix,
-        "check this server's network, DNS, proxy and setting push, and recent changes of the events and secrets; "
-        "nixie push QUEUE --test shows an endpoint's response");
+    buf_add_str(&c.fix, FIX);
+    tell(&c, "D186", SEVERITY_CRITICAL);
+    check_release(&c);
+}
+
+static void report_relapse(const struct census *census, doctor_found *found, void *ctx) {
+    if (census->relapsed < FAILING_MIN ||
+        (!census->alerting->has_external_relapse && 2 * census->relapsed <= census->in_use))
+        return;
+    struct check c;
+    check_init(&c, NULL, found, ctx);
+    c.subject = span_str(EXTERNAL_RELAPSE_SUBJECT);
+    buf_printf(&c.fact,
+               "%zu of the %zu external endpoints in use have begun to fail every new message",
+               census->relapsed, census->in_use);
+    buf_add_str(&c.fix, FIX);
     tell(&c, "D186", SEVERITY_CRITICAL);
     check_release(&c);
 }
@@ -143,10 +174,12 @@ void external_endpoint_findings(struct service *s, const struct server_alerting 
         struct counted_endpoint *endpoints = (void *)c.endpoints.p;
         const size_t count = c.endpoints.n / sizeof *endpoints;
         qsort(endpoints, count, sizeof *endpoints, compare_endpoints);
+        const size_t open_percent = now - open_since < SETTLING_MS ? 0 : STAYS_OPEN_PERCENT;
         const struct share outage =
-            find_outage(endpoints, count, !c.is_open || now - open_since >= SETTLING_MS);
+            find_outage(endpoints, count, c.is_open ? open_percent : OPENS_PERCENT);
         if (outage.failing > 0)
             report(endpoints, outage, found, ctx);
     }
+    report_relapse(&c, found, ctx);
     buf_release(&c.endpoints);
 }

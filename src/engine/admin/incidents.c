@@ -143,6 +143,14 @@ struct incident_list engine_incidents(const struct engine *e, struct span queue)
                                   incidents_expect_one(s, &q->effective.objectives)};
 }
 
+int64_t engine_oldest_due_at(const struct engine *e, int64_t now, struct span queue) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    if (q == NULL)
+        return now;
+    const struct oldest_due oldest = queue_oldest_due(&e->st, q);
+    return now - oldest_due_age_ms(&oldest, now);
+}
+
 struct incident_view engine_incident(struct engine *e, int64_t now, struct span queue,
                                      const struct objective_incident *incident) {
     const struct queue *q = queue_in_use(&e->st, queue);

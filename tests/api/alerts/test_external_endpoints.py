@@ -291,3 +291,56 @@ def test_a_server_that_makes_no_calls_pages(site, customers, is_snoozed):
     site.run(HOUR, MINUTE, MINUTE)
     assert states(site) == [PAGE] * (not is_snoozed)
     assert "the setting push is on" in site.client.queue("c0").info()["health"]["incidents"][0]["next_step"]
+
+
+def reject_one_event(some, indexes):
+    """It keeps failing, and the next event succeeds."""
+    some.answer(422, indexes)
+    some.send()
+    some.answer(200, indexes)
+    some.send()
+
+
+def test_the_evening_retries_of_a_few_customers_do_not_page(site, customers):
+    some = customers(8)
+    reject_one_event(some, range(3))
+    site.run(1)
+    some.answer(422, range(3))
+    site.run(*[20 * MINUTE] * 24)
+    assert states(site) == []
+
+
+def test_the_page_lasts_while_its_events_wait_and_hides_no_later_outage(site, customers):
+    some = customers(4, backoff={"kind": "fixed", "base_seconds": DAY, "jitter": "none"})
+    some.break_after_a_success(range(4))
+    site.run(6 * MINUTE)
+    some.answer(200, range(4))
+    for _ in range(12):
+        some.send()
+        site.run(20 * MINUTE)
+    assert states(site) == [PAGE]
+    some.answer(500, range(4))
+    for _ in range(3):
+        some.send()
+    site.run(2 * MINUTE)
+    site.restart()
+    site.run(6 * MINUTE)
+    assert states(site) == [PAGE, PAGE] and len(site.open_keys()) == 2
+    some.answer(200, range(4))
+    site.run(DAY, MINUTE, 2 * MINUTE, 2 * MINUTE)
+    assert site.open_keys() == set()
+
+
+def test_a_share_that_hovers_around_one_half_keeps_one_page(site, customers):
+    some = customers(8, backoff={"kind": "fixed", "base_seconds": 600, "jitter": "none"})
+    some.break_after_a_success(range(5))
+    site.run(6 * MINUTE, 20 * MINUTE)
+    for status in 200, 500, 200:
+        some.answer(status, [0, 1])
+        for _ in range(3):
+            some.send()
+            site.run(11 * MINUTE, MINUTE)
+    assert states(site) == [PAGE]
+    some.answer(200, [2])
+    site.run(11 * MINUTE, 20 * MINUTE, 2 * MINUTE, 2 * MINUTE)
+    assert states(site) == [PAGE, RECOVERY]
