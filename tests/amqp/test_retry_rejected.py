@@ -119,14 +119,15 @@ def test_protect_does_not_retry_a_task_that_has_failed_its_chord(channel, orders
     assert [message["status"] for message in orders.all()] == [status]
 
 
-@pytest.mark.parametrize("change", [{}, {"error_class": "Timeout"}, {"requeue": True}, {"arguments": None}, {"final_rejections": False},
-                                    {"retry_rejected": True}], ids=str)
-def test_only_a_rejection_without_a_hook_goes_to_the_dead_letter_exchange_at_once(channel, orders, change):
+@pytest.mark.parametrize("has_exchange", [False, True])
+@pytest.mark.parametrize("change", [{}, {"error_class": "Timeout"}, {"requeue": True}, {"final_rejections": False}, {"retry_rejected": True},
+                                    {"headers": {"task": "bill", "id": "1", "argsrepr": "()"}}], ids=str)
+def test_only_a_rejection_without_a_hook_is_final(channel, orders, has_exchange, change):
     work = orders.client.queue(f"{orders.name}.work")
     route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": orders.name}
-    channel.queue_declare(work.name, durable=True, arguments=change.get("arguments", route))
+    channel.queue_declare(work.name, durable=True, arguments=route if has_exchange else None)
     work.put(protect=True, final_rejections=change.get("final_rejections", True), retry_rejected=change.get("retry_rejected"),
              backoff={"kind": "fixed", "base_seconds": 3600, "jitter": "none"})
-    publish(channel, work.name)
+    publish(channel, work.name, **change.get("headers", {}))
     assert reject_all(channel, work, change.get("requeue", False), change.get("error_class")) == 1
-    assert (work.counts()["pending"], orders.counts()["pending"]) == ((1, 0) if change else (0, 1))
+    assert (work.counts()["pending"], work.info()["dead_letters"]) == ((1, 0) if change else (0, 1))

@@ -26,7 +26,7 @@ from ._celery_chords import prepare_rerun
 from ._celery_final import is_final, reject_with_nack
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
-from ._celery_sqs import survive_sqs_outages
+from ._celery_sqs import keep_rejected_tasks, survive_sqs_outages
 from ._errors import describe
 from ._final_note import with_note
 from ._reporter import Reporter
@@ -54,6 +54,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
             if dead_letters:
                 override_tasks(app)
                 keep_running_jobs(consumer)
+                keep_rejected_tasks(consumer)
                 disable_solo_heartbeats(consumer)
                 restore_prefetch_in_loop(consumer)
                 reconnect_after_ack_timeout(consumer, is_time_limit=properties["x-nixie-no-ack-timeout"])

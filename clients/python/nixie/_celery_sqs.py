@@ -1,10 +1,18 @@
-"""Keeps a Celery worker polling SQS after the server was unreachable. With either of kombu's faults, it stays alive and takes no task."""
+"""Keeps a Celery worker on SQS from deleting its failed tasks, and keeps it polling after the server was unreachable."""
 from typing import Any
 
 import kombu  # type: ignore[import]
 
 
+def keep_rejected_tasks(consumer: Any) -> None:
+    """kombu 5.7 deletes a rejected task if its queue has no redrive policy, which looks like a success. Earlier versions leave it."""
+    transport = consumer.conninfo.transport
+    if transport.driver_name == "sqs" and hasattr(transport.Channel, "_delete_rejected_message"):
+        transport.Channel._delete_rejected_message = lambda _channel, _delivery_tag: None
+
+
 def survive_sqs_outages(consumer: Any) -> None:
+    """With either of kombu's faults, the worker stays alive and takes no task."""
     transport = consumer.conninfo.transport
     if transport.driver_name != "sqs":
         return

@@ -67,8 +67,8 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
         {.name = "default.final_rejections",
          .value = "true",
          .comment =
-             "As on RabbitMQ, a consumer's rejection goes to the dead-letter exchange that it has\n"
-             "# declared. With a hook that reports the error, it is retried first."},
+             "As on RabbitMQ, a message that an AMQP consumer rejects does not run again. With a hook\n"
+             "# that reports the error, it is retried first."},
         {.name = "default.max_retries",
          .value = "8",
          .comment =

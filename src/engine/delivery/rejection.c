@@ -103,15 +103,19 @@ static bool has_retry_route(struct engine *e, const struct slot *s, int64_t now)
     return returns;
 }
 
-/* The application has given up, perhaps after its own retries and compensations, and has declared where the message goes then. A hook says
- * which failures are final. */
-static bool is_final_for_exchange(struct engine *e, const struct slot *s, int64_t now,
+/* The application has given up, perhaps after its own retries and compensations. A hook says which failures are final, and Celery rejects
+ * a task that has run only if it has the hook. */
+static bool is_final_without_hook(struct engine *e, const struct slot *s, int64_t now,
                                   const struct settle *item) {
     const struct queue *q = queue_at(&e->st, s->queue);
     struct record_event error;
-    return q->effective.has_final_rejections && item->action == SETTLE_REJECT &&
-           q->effective.dead_topic.is_set && !sets_retry_rejected(q) &&
-           !error_find_specific(e, s, false, &error) && !has_retry_route(e, s, now);
+    if (!q->effective.has_final_rejections || item->action != SETTLE_REJECT ||
+        sets_retry_rejected(q) || error_find_specific(e, s, false, &error) ||
+        has_retry_route(e, s, now))
+        return false;
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    return !celery_is_task(message_headers(e, &m), m.payload);
 }
 
 /* A worker holds a scheduled task through every acknowledgement timeout, which would use up its attempts before it is due. */
@@ -134,7 +138,7 @@ void settle_rejection(struct engine *e, struct slot *s, int64_t now, const struc
         !(item->action == SETTLE_RETURN && holder_flags(&e->st, s) & HOLDER_IS_LOST);
     /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
     if (is_failure && !s->has_successor && !is_final_for_framework(e, s, item) &&
-        !is_final_for_exchange(e, s, now, item)) {
+        !is_final_without_hook(e, s, now, item)) {
         fail_rejected(e, s, now, item, item->action == SETTLE_REJECT && has_retry_route(e, s, now));
     } else if (item->action == SETTLE_RETURN) {
         return_message(e, s, now, item);

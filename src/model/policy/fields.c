@@ -196,7 +196,7 @@ const struct policy_field policy_fields[] = {
     {"retry_rejected", POLICY_BOOL, EXTENSION, EFFECTIVE(retries_rejected), INHERITED, .built_in = "as protect",
      HELP(RETRIES, "count an AMQP rejection or requeue as a failed attempt")},
     {"final_rejections", POLICY_BOOL, EXTENSION, EFFECTIVE(has_final_rejections), INHERITED, .format = 11,
-     HELP(RETRIES, "protect lets a rejection without a hook go to the dead-letter exchange")},
+     HELP(RETRIES, "protect retries no AMQP rejection that comes without a hook")},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`",
      HELP(DELIVERY, "deliver to a webhook")},
     {"dead_letter_topic", POLICY_TEXT, EXTENSION, 1, LIMIT_QUEUE_NAME, .expected = "a topic name",

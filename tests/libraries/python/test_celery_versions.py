@@ -259,6 +259,14 @@ def test_task_protocol_1_over_sqs(celery_worker, broker):
     hooks.expect(worker, queue, SHOP_CAUSE)
 
 
+@pytest.mark.parametrize("version", VERSIONS[-2:])
+def test_a_failed_task_stays_in_an_sqs_queue_without_a_redrive_policy(celery_worker, broker, tasks):
+    worker = celery_worker(SQS_OPTIONS + 'bill.delay("bad"), bill.delay("good")', concurrency=1, **sqs_variables(broker))
+    worker.wait_for(lambda: broker.client.get(tasks.path).status == 200 and tasks.counts()["succeeded"] and len(tasks.all()) == 2
+                    and tasks.read(2)["status"] == "succeeded")
+    assert tasks.read(1)["status"] != "succeeded"
+
+
 # -- Outages of the SQS server
 
 # kombu 5.5 acknowledges only between its polls, so they are short.
