@@ -11,6 +11,7 @@
 #include "engine/upkeep.h"
 #include "log/log.h"
 #include "log/log_health.h"
+#include "service/principal.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -242,12 +243,16 @@ static const struct setting own_rows[] = {
     {0},
 };
 
-static bool set_token(struct config *c, struct span text, struct trouble *t) {
+/* Clients read the same variables. A named token is theirs, and must not replace the administrator's. */
+static bool set_token(struct config *c, const char *setting, struct span text, struct trouble *t) {
     struct span token;
     const char *trouble = setting_token(text, &token);
     if (trouble)
         return trouble_say(t, "the token %s", trouble);
+    if (c->token != NULL && !token_text_is_named(span_str(c->token)) && token_text_is_named(token))
+        return true;
     free(c->token);
+    c->token_setting = setting;
     c->token = mem_alloc(token.n + 1);
     memcpy(c->token, token.p, token.n);
     c->token[token.n] = '\0';
@@ -263,7 +268,7 @@ static bool read_token_file(struct config *c, const char *path, struct trouble *
         (void)trouble_say(t, "%s", strerror(errno));
     if (f)
         fclose(f);
-    return ok && set_token(c, span_of(text, n), t);
+    return ok && set_token(c, path, span_of(text, n), t);
 }
 
 static bool set_token_name(struct config *c, const char *name, struct trouble *t) {
@@ -373,7 +378,7 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
     case SET_DURABILITY:
         return set_durability(c, text, t);
     case SET_TOKEN:
-        return set_token(c, span_str(text), t);
+        return set_token(c, text, span_str(text), t);
     case SET_TOKEN_FILE:
         return read_token_file(c, text, t);
     case SET_TOKEN_NAME:
@@ -505,6 +510,16 @@ static void source_is_read(void *ctx) {
     fronts_source_is_read(((const struct taker *)ctx)->fronts);
 }
 
+/* It is not the last one if set_token has ignored that. */
+static void mark_token_in_use(struct config *c) {
+    struct settings *s = c->settings;
+    for (struct given *g = s->given; g < s->given + s->given_count; g++) {
+        const int id = g->row->setting->id;
+        if (g->row->owner == OWN && (id == SET_TOKEN || id == SET_TOKEN_FILE))
+            g->holds = g->text == c->token_setting;
+    }
+}
+
 /* From the defaults on. */
 static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
     free(c->token);
@@ -533,7 +548,10 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
     fronts_init(fronts, &c->identities);
     struct taker k = {.config = c, .fronts = fronts};
     const struct settings_taker taker = {.ctx = &k, .set = set, .source_is_read = source_is_read};
-    return settings_apply(c->settings, &taker, t) && check_all(c, fronts, t);
+    if (!settings_apply(c->settings, &taker, t))
+        return false;
+    mark_token_in_use(c);
+    return check_all(c, fronts, t);
 }
 
 static struct config *config_new(struct fronts *fronts) {

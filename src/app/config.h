@@ -19,7 +19,8 @@
 struct config {
     const char *data;
     bool requires_data, durability_none;
-    char *token; /* NULL: none */
+    char *token;               /* NULL: none */
+    const char *token_setting; /* the text of the setting that gave it */
     const char *token_name;
     const char *tls_cert, *tls_key;
     const char *secrets_dir;

@@ -252,3 +252,17 @@ def test_the_server_says_when_a_clients_variable_replaces_its_token(tmp_path: pa
     for name, warns in ("own", False), ("other", True):
         done = run("serve", "--check", "--config", tmp_path / "own/nixie.conf", env={"NIXIE_TOKEN_FILE": str(tmp_path / name / "token")})
         assert ("token comes from NIXIE_TOKEN_FILE" in done.stderr) == warns
+
+
+@pytest.mark.parametrize("variable", ["NIXIE_TOKEN", "NIXIE_TOKEN_FILE"])
+def test_an_applications_token_does_not_become_the_administrators(tmp_path: pathlib.Path, variable: str) -> None:
+    own, shop = "administrator-token-0123456789", tmp_path / "shop.token"
+    config = tmp_path / "nixie.conf"
+    config.write_text(f"token = {own}\n")
+    with Server(tmp_path / "data", "--config", config) as server:
+        run("token", "create", "shop", "--role", "produce", "--save", shop, "--token", own,
+            "--server", f"127.0.0.1:{server.port}").check_returncode()
+    token = shop.read_text().strip()
+    with Server(tmp_path / "data", "--config", config, env={variable: token if variable == "NIXIE_TOKEN" else str(shop)}) as server:
+        statuses = [run("token", "list", "--token", each, "--server", f"127.0.0.1:{server.port}").returncode for each in (own, token)]
+        assert statuses == [0, 6] and "token comes from" not in server.stderr()
