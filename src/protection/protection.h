@@ -86,6 +86,7 @@ struct retry_facts {
     bool is_queue_filling;
     bool had_neighbors; /* it was lost together with other messages */
     bool is_ordered, blocks_key;
+    bool has_other_work;      /* the queue has other messages that no key holds back */
     bool is_blocked;          /* its key is parked, or has an earlier message */
     bool is_last_attempt;     /* the one that is failing, or the next one */
     uint64_t deliveries_left; /* under its delivery limit */

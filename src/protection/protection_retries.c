@@ -71,10 +71,19 @@ static uint32_t recent_key_failures(const struct protection *p, const struct ret
     return key != NULL ? streak_recent_failures(&key->streak, m->now) : 0;
 }
 
-/* The messages of an ordered key fail one after another, without a chance for a success in between. */
+/* The messages of an ordered key fail one after another, without a chance for a success in between. So they count only if another key
+ * can end the wait with a success, and only for as long as one message may block its key. */
+static uint32_t failures_in_a_row(const struct protection *p, const struct retry_facts *m) {
+    const struct streak *s = &p->queue.streak;
+    if (!m->blocks_key)
+        return MAX(s->failures, recent_key_failures(p, m));
+    const bool is_new =
+        m->now - s->since < suspension_max_ms(m->policy->outage_ms, TIME_NEVER, true);
+    return m->has_other_work && is_new ? s->failures : 0;
+}
+
 static uint64_t count_failing(const struct protection *p, const struct retry_facts *m) {
-    const uint32_t in_a_row = MAX(p->queue.streak.failures, recent_key_failures(p, m));
-    return MAX(m->retrying, m->blocks_key ? 0 : in_a_row) + (m->first_failed_at == 0);
+    return MAX(m->retrying, failures_in_a_row(p, m)) + (m->first_failed_at == 0);
 }
 
 int64_t protection_deadline(const struct retry_facts *m) {

@@ -41,6 +41,7 @@ struct retry_facts retry_facts_of(const struct engine *e, const struct slot *s,
     const struct engine_state *st = &e->st;
     const struct queue *q = queue_at(st, s->queue);
     const struct extra *x = slot_extra(st, s);
+    const uint64_t unfinished = q->count[STATE_PENDING] + q->count[STATE_PROCESSING];
     return (struct retry_facts){.policy = &q->effective,
                                 .delivery = d,
                                 .now = now,
@@ -52,6 +53,7 @@ struct retry_facts retry_facts_of(const struct engine *e, const struct slot *s,
                                 .is_queue_filling = queue_is_over_half_full(q),
                                 .is_ordered = slot_is_ordered(st, s),
                                 .blocks_key = slot_blocks_key(st, s),
+                                .has_other_work = unfinished > q->held + 1,
                                 .is_blocked = line_would_hold(st, s),
                                 .is_last_attempt = x->retry_count + 1U >= s->max_retries,
                                 .deliveries_left = deliveries_left(st, s, d->is_lost)};

@@ -140,6 +140,30 @@ def test_bad_heads_do_not_block_the_only_key_for_an_hour(world, order):
     assert dead(queue) == ["bad"] * 5 and [message["payload"] for message in crew.attempts_of()][-2:] == ["1", "2"]
 
 
+def test_an_outage_does_not_kill_the_backlog_of_the_first_key(world):
+    queue = world.queue(protect=True, max_retries=3, order="block", backoff={"kind": "fixed", "base_seconds": 0})
+    queue.batch([keyed(f"a{i}", "a") for i in range(10)])
+    queue.enqueue("b0", key="b", delay_seconds=60)
+    crew = Crew(world, queue, "a", slots=1)
+    crew.succeeds = fails
+    crew.work(20)
+    assert dead(queue) == ["a0", "a1"]
+    crew.succeeds = lambda _worker, _message: True
+    crew.work(70)
+    assert queue.counts()["succeeded"] == 9
+
+
+def test_a_run_of_bad_messages_blocks_its_key_only_once(world):
+    queue = world.queue(protect=True, max_retries=2, order="block", backoff={"kind": "fixed", "base_seconds": 0})
+    queue.batch([keyed(payload, "k") for payload in ["bad"] * 8 + ["good"]])
+    queue.enqueue("later", key="other", delay_seconds=24 * 3600)
+    crew = Crew(world, queue, "a", slots=1)
+    crew.work(20)
+    crew.rest(15 * 60)
+    crew.work(60)
+    assert dead(queue) == ["bad"] * 8
+
+
 def test_keys_that_all_have_a_bad_head_wait_for_fifteen_minutes_at_most(world):
     queue = world.queue(protect=True, max_retries=1, order="block")
     queue.batch([keyed(payload, key) for payload in ("bad", "good") for key in "abc"])
