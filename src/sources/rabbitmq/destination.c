@@ -129,6 +129,14 @@ static void check_consumers(const struct rabbit_topology *t, struct source_desti
             TEXT(d->topic), t->bindings != NULL ? "is" : "may be", TEXT(next));
 }
 
+/* How many messages the queue's limits allow, or -1. */
+static int64_t count_places(const struct rabbit_settings *s, size_t typical_bytes) {
+    if (s->max_bytes < 0 || typical_bytes == 0)
+        return s->max_length;
+    const int64_t by_bytes = s->max_bytes / (int64_t)typical_bytes;
+    return s->max_length >= 0 ? MIN(s->max_length, by_bytes) : by_bytes;
+}
+
 static void check_length(const struct rabbit_topology *t, struct source_destination *d,
                          const struct rabbit_request *queue) {
     struct rabbit_settings s;
@@ -139,8 +147,9 @@ static void check_length(const struct rabbit_topology *t, struct source_destinat
         const char *loss = s.drops_head && s.dead_letter_exchange.p == NULL
                                ? " It has no dead-letter exchange, so dropped messages are lost."
                                : "";
-        if (s.max_length >= 0 && s.drops_head)
-            d->open_max = (uint64_t)MAX((s.max_length - MAX(queue->messages, 0)) / 2, 1);
+        const int64_t places = count_places(&s, typical_bytes);
+        if (places >= 0)
+            d->open_max = (uint64_t)MAX((places - MAX(queue->messages, 0)) / 2, 1);
         if (s.max_length >= 0 && total > (uint64_t)s.max_length)
             source_destination_report(d, FINDING_WARNING,
                                       "The queue %.*s holds %" PRId64 " of at most %" PRId64
@@ -164,6 +173,18 @@ static void check_length(const struct rabbit_topology *t, struct source_destinat
             return;
         }
     }
+}
+
+/* Only the user knows how many more messages the consumers can take. */
+static void check_live_expiry(const struct rabbit_topology *t, struct source_destination *d,
+                              const struct rabbit_request *queue) {
+    struct rabbit_settings s;
+    if (queue->consumers > 0 && rabbit_topology_settings(t, d->topic, &s) && s.ttl_ms >= 0)
+        source_destination_report(
+            d, FINDING_WARNING,
+            "The queue %.*s has a time to live of %" PRId64
+            " ms, so live messages can expire behind the letters. Set --rate to what its consumers can take in addition.",
+            TEXT(d->topic), s.ttl_ms);
 }
 
 /* Returned letters wait in their queue, usually without a consumer. */
@@ -302,6 +323,7 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
             d, FINDING_WARNING,
             "No sample can pass in the queue %.*s. " RABBIT_COUNT_PERMISSION ".", TEXT(d->topic));
     check_consumers(t, d, queue);
+    check_live_expiry(t, d, queue);
     check_way_back(t, d, routes, count);
     forecast_retries(t, d, queue);
     return true;

@@ -1,6 +1,8 @@
 """A redrive, a return or a copy must not put messages into other queues, or lose them silently."""
 import time
 
+import pytest
+
 from lib.collector import numbered
 from lib.observe import eventually
 
@@ -71,3 +73,29 @@ def test_a_return_warns_of_the_limits_that_delete_letters(nixie, broker):
     nixie.wait(collected=2)
     plan = str(nixie.call("POST", "/sources/orders/return", {"all": True, "dry_run": True}))
     assert "time to live of 3600000 ms, after which RabbitMQ deletes" in plan and "dropped messages are lost" in plan
+
+
+def test_a_redrive_warns_that_live_messages_can_expire(nixie, broker):
+    expiring = broker.declare(broker.work + "-expiring", message_ttl=10000)
+    broker.channel.basic_consume(expiring, lambda *_: None)
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1)
+    plan = str(nixie.call("POST", "/redrives", {"queue": "orders", "all": True, "topic": expiring, "dry_run": True}))
+    assert "time to live of 10000 ms, so live messages can expire" in plan
+
+
+@pytest.mark.parametrize("limit", [{"max_length": 8}, {"max_length_bytes": 80}], ids=str)
+def test_a_redrive_leaves_half_of_a_limited_queue_to_live_messages(nixie, broker, limit):
+    limited = broker.declare(broker.work + "-limited", overflow="reject-publish", **limit)
+    broker.put(broker.dlq, [f"{number:010}" for number in range(40)])
+    nixie.collect(40, observe_seconds=1)
+    path = f"/redrives/{nixie.redrive(topic=limited, sample=2)['id']}"
+    batches = []
+
+    def work():
+        """Takes all messages, but only once the job has stopped sending."""
+        time.sleep(0.3)
+        batches.append(len(broker.take(limited, broker.depth(limited))))
+        return nixie.call("GET", path)["state"] in ("done", "stopped")
+    eventually(work, 180)
+    assert (sum(batches), max(batches)) == (40, 4)
