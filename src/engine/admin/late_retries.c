@@ -6,7 +6,12 @@
 
 #include <sys/param.h>
 
-enum { VISITS_MAX = 8192, EXCUSED_CAUSES_MAX = 64 };
+enum {
+    VISITS_MAX = 8192,
+    EXCUSED_CAUSES_MAX = 64,
+    OUTAGE_KEPT_MS =
+        2 * 3600 * 1000, /* for which a mute excuses nothing from an outage's incident */
+};
 
 struct excused_cause {
     const struct retry_cause *retries;
@@ -21,6 +26,8 @@ struct walk {
     uint64_t excused_messages;
     bool
         may_excuse; /* messages whose cause is unknown for a moment, after a start or a change of the rules */
+    bool ignores_mutes;
+    bool is_outage_acknowledged; /* no success has followed an acknowledgement */
     int visits;
     int64_t failed_at; /* the latest first failure of a late message */
     struct late_retries found;
@@ -33,8 +40,10 @@ static void list_excused(struct walk *w, const struct queue *q, int64_t now) {
         const uint64_t key = c->image.key;
         const bool is_muted =
             q->effective.objectives.triage_ms != 0 && retrying_rules(w->engine, c)->is_muted;
-        if (c->count > 0 &&
-            (is_muted || cause_excuses_late_messages(st, cause_primary(st, key), now))) {
+        const struct group *cause = cause_primary(st, key);
+        const bool is_acknowledged = cause_excuses_late_messages(st, cause, now);
+        w->is_outage_acknowledged |= is_acknowledged && cause->image.state_at >= w->succeeded_at;
+        if (c->count > 0 && (is_acknowledged || (is_muted && !w->ignores_mutes))) {
             w->excused[w->excused_count++] = (struct excused_cause){c, is_muted};
             w->excused_messages += c->count;
         }
@@ -101,6 +110,12 @@ static bool visit_set(struct walk *w, const struct queue *q, enum set set) {
     return true;
 }
 
+/* In a partial outage, each success would otherwise end the incident, and three more late messages would open the next. */
+static bool is_outage_recent(const struct objective_state *state, int64_t now) {
+    return now - state->outage_seen_at < OUTAGE_KEPT_MS &&
+           incidents_count_active(&state->incidents, INCIDENT_LATE) > 0;
+}
+
 void late_retries_review(const struct engine *e, struct queue *q, int64_t finish_ms, int64_t now) {
     struct objective_state *state = &q->objective_state;
     if (now / REVIEW_INTERVAL_MS == state->late_retries.checked_at / REVIEW_INTERVAL_MS)
@@ -113,12 +128,18 @@ void late_retries_review(const struct engine *e, struct queue *q, int64_t finish
                      .late_until = now - finish_ms,
                      .succeeded_at = state->incidents.succeeded_at,
                      .may_excuse = e->st.retries.unsorted > 0 && has_decided_causes(&e->st, q),
+                     .ignores_mutes = is_outage_recent(state, now),
                      .found = state->late_retries};
     list_excused(&w, q, now);
     const bool is_complete = visit_set(&w, q, SET_PROCESSING) && visit_set(&w, q, SET_READY) &&
                              visit_set(&w, q, SET_WAITING);
+    /* In a small queue, each message dies before the next two are late. */
+    if (w.found.without_success > 0 && !w.is_outage_acknowledged)
+        w.found.without_success += late_deaths_count(state);
     const bool is_outage = w.found.without_success >= OUTAGE_LATE_MESSAGES ||
                            (!is_complete && w.succeeded_at < w.late_until);
+    if (is_outage)
+        state->outage_seen_at = now;
     w.found.has_excused &= !is_outage && (is_complete || w.excused_messages == q->retrying);
     if (w.found.has_excused)
         state->incidents.failed_at = MAX(state->incidents.failed_at, w.failed_at);

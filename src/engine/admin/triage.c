@@ -9,13 +9,14 @@
 
 #include <sys/param.h>
 
-enum { TRIAGE_INTERVAL_MS = 60 * 1000 };
+enum { TRIAGE_INTERVAL_MS = 60 * 1000, SKIPPED_LETTERS_MAX = 256 };
 
 struct search {
     const struct engine_state *st;
     const struct queue *queue;
     int64_t triage_ms;
-    int64_t quiet_ms; /* replaces that for a letter that no success has followed; or 0 */
+    int64_t
+        quiet_ms; /* replaces that for a letter whose first failure no success has followed; or 0 */
     bool is_collected;
 };
 
@@ -28,6 +29,20 @@ static int64_t unattended_since(const struct search *s, const struct group *caus
     return MAX(MAX(arrived_at, opened_at), s->queue->objective_state.incidents.triage_from);
 }
 
+/* The bad rows of a batch die after its last success, but have begun to fail before it. */
+static const struct letter *first_quiet_letter(const struct search *s, const struct group *g,
+                                               int64_t after) {
+    const int64_t succeeded_at = s->queue->objective_state.incidents.succeeded_at;
+    const struct letter *l = group_first_letter_after(s->st, g, after);
+    for (int skipped = 0; l != NULL && skipped < SKIPPED_LETTERS_MAX; skipped++) {
+        const int64_t failed_at = slot_extra(s->st, slot_at(s->st, l->slot))->first_failed_at;
+        if (failed_at == 0 || failed_at > succeeded_at)
+            break;
+        l = group_first_letter_after(s->st, g, l->died_at);
+    }
+    return l;
+}
+
 /* The successes from before the objective applied are unknown. */
 static int64_t page_time(const struct search *s, const struct group *g, const struct group *cause,
                          const struct letter *first) {
@@ -35,8 +50,7 @@ static int64_t page_time(const struct search *s, const struct group *g, const st
     const int64_t at = unattended_since(s, cause, first) + s->triage_ms;
     const int64_t after =
         MAX(MAX(first->died_at, incidents->triage_from) - 1, incidents->succeeded_at);
-    const struct letter *quiet =
-        s->quiet_ms != 0 ? group_first_letter_after(s->st, g, after) : NULL;
+    const struct letter *quiet = s->quiet_ms != 0 ? first_quiet_letter(s, g, after) : NULL;
     return quiet != NULL ? MIN(at, unattended_since(s, cause, quiet) + s->quiet_ms) : at;
 }
 

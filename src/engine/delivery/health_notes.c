@@ -285,6 +285,15 @@ static struct death_note death_in(const struct engine *e, const struct queue *q,
     return death;
 }
 
+static void note_late_death(struct queue *q, int64_t due_at, int64_t first_failed_at, int64_t now) {
+    struct objective_state *state = &q->objective_state;
+    const int64_t finish_ms = q->effective.objectives.finish_ms;
+    const int64_t succeeded_at = state->incidents.succeeded_at;
+    if (finish_ms != 0 && due_at != 0 && due_at <= now - finish_ms &&
+        first_failed_at > succeeded_at)
+        state->late_deaths = (struct late_deaths){late_deaths_count(state) + 1, succeeded_at};
+}
+
 void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
                        const struct group *cause, int64_t now) {
     if (s != NULL && s->is_resent) {
@@ -297,7 +306,10 @@ void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
     if (failures == 0 && queue_role_of(&e->st, q).role != QUEUE_ROLE_WORK)
         return;
     struct final_failure f = {.failures = failures, .death = death_in(e, q, cause, now)};
-    f.death.due_at = s != NULL ? slot_due_at(&e->st, s) : 0;
+    if (s != NULL) {
+        f.death.due_at = slot_due_at(&e->st, s);
+        note_late_death(q, f.death.due_at, slot_extra(&e->st, s)->first_failed_at, now);
+    }
     note_final(e, q, now, f);
 }
 

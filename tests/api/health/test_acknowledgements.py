@@ -2,7 +2,7 @@
 import pytest
 
 from lib.client import at
-from lib.on_call import DAY, DIE, HOUR, MINUTE, SUCCEED
+from lib.on_call import DAY, DIE, FAIL, HOUR, MINUTE, SUCCEED
 from lib.triage import DURABLE, NO_ERROR, SLOW_RETRIES, WITHOUT_TRIAGE, Triage, error
 
 
@@ -211,3 +211,35 @@ def test_a_declared_duration_outlasts_a_discard(start, options, pages):
     site.fail()
     site.poll(2 * HOUR)
     assert site.at_pagerduty() == pages
+
+
+def fail_and_die_late(site):
+    [message] = site.fail()
+    site.wait(HOUR + MINUTE)
+    site.hurry(message)
+    site.settle(site.claim(), [FAIL])
+    site.wait(MINUTE)
+
+
+@pytest.mark.parametrize("answer", [{"state": "acknowledged", "for_seconds": 7 * DAY}, {"muted": True}], ids=str)
+def test_it_hides_no_outage_whose_late_messages_die_one_at_a_time(start, answer):
+    site = Triage(start, **{**SLOW_RETRIES, "max_retries": 2})
+    site.exhaust()
+    site.mark(**answer)
+    site.succeed()
+    for number in range(1, 6):
+        fail_and_die_late(site)
+        assert site.at_pagerduty() == [True] * (number >= 3)
+
+
+def test_a_success_does_not_end_the_page_of_a_muted_cause_whose_messages_are_late(start):
+    site = Triage(start, **SLOW_RETRIES)
+    site.exhaust()
+    site.mark(muted=True)
+    site.fail(3)
+    site.wait(HOUR)
+    site.succeed()
+    site.wait(HOUR)
+    assert site.at_pagerduty() == [True]
+    site.wait(HOUR)
+    assert site.at_pagerduty() == [False]

@@ -58,6 +58,15 @@ def test_a_letter_that_no_success_follows_pages_after_the_time_to_finish(start):
     assert site.summaries()[0].endswith("2 dead letters are unattended, and no message has succeeded since the last death")
 
 
+def test_the_bad_rows_of_a_batch_wait_for_a_day_although_they_die_last(start):
+    site = Triage(start, max_retries=2, backoff={"kind": "fixed", "base_seconds": 10 * MINUTE, "jitter": "none"})
+    site.fail(5)
+    site.succeed(500)
+    site.wait(10 * MINUTE)
+    site.settle(site.claim(5), [FAIL] * 5)
+    assert pages_at(site, site.seconds + DAY)
+
+
 def test_letters_from_before_the_objective_count_from_then_across_restarts(start):
     site = Triage(start, *DURABLE, objectives=WITHOUT_TRIAGE)
     site.process([DIE])
