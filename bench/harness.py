@@ -133,7 +133,8 @@ class Nixie(Listening):
 
     def command(self):
         build = getattr(self.settings, "server_build", self.settings.build)
-        return [build / "nixie", "serve", "--http", "127.0.0.1:0", "--amqp", "off", "--data", self.dir]
+        return [build / "nixie", "serve", "--http", "127.0.0.1:0", "--amqp", "off", "--data", self.dir,
+                *getattr(self.settings, "server_flags", [])]
 
     def connect(self) -> contextlib.closing[http.client.HTTPConnection]:
         host, _, port = self.address.rpartition(":")
