@@ -9,8 +9,7 @@
 enum {
     VISITS_MAX = 8192,
     EXCUSED_CAUSES_MAX = 64,
-    OUTAGE_KEPT_MS =
-        2 * 3600 * 1000, /* for which a mute excuses nothing from an outage's incident */
+    OUTAGE_KEPT_MS = 2 * 3600 * 1000, /* for which a mute does not end an outage's incident */
 };
 
 struct excused_cause {

@@ -15,8 +15,7 @@ struct search {
     const struct engine_state *st;
     const struct queue *queue;
     int64_t triage_ms;
-    int64_t
-        quiet_ms; /* replaces that for a letter whose first failure no success has followed; or 0 */
+    int64_t quiet_ms; /* replaces that if no success has followed a letter's first failure; or 0 */
     bool is_collected;
 };
 
