@@ -327,6 +327,10 @@ static bool is_confirmed(const struct source_world *s, struct redrive_mark mark)
 static void note_confirmation(struct source_world *s, uint32_t job, const struct round_letter *r,
                               const struct broker_record *record) {
     struct ledger_message *m = &s->messages[record->tag];
+    /* A recalled duplicate can be sent again with the same mark. */
+    for (struct ledger_duplicate *d = s->duplicates; d < s->duplicates + DUPLICATES_MAX; d++)
+        if (d->mark.id == r->mark.id)
+            *d = (struct ledger_duplicate){0};
     if (!r->is_duplicate) {
         m->sent = r->mark;
         m->sent_job = job;
