@@ -16,7 +16,8 @@ enum {
     CALLED_WITHIN_MS = 3600 * 1000,
     SAME_BATCH_MS =
         5 * 60 * 1000, /* a success this shortly before a failure counts as a later one */
-    SETTLING_MS = 15 * 60 * 1000, /* for which a new problem persists at any share */
+    SETTLING_MS = 15 * 60 * 1000,   /* for which a new problem persists at any share */
+    ABANDONED_MS = 2 * 3600 * 1000, /* of failures before the problem began */
     OPENS_PERCENT = 50,
     STAYS_OPEN_PERCENT = 25,
     FAILING_MIN = 3,
@@ -127,6 +128,18 @@ static struct share find_outage(const struct counted_endpoint *sorted, size_t co
     return found;
 }
 
+/* Endpoints that were broken long before the problem keep it open only as part of a majority. */
+static struct share find_lasting_outage(const struct census *c,
+                                        const struct counted_endpoint *sorted, size_t count) {
+    if (c->now - c->at < SETTLING_MS)
+        return find_outage(sorted, count, 0);
+    const struct share majority = find_outage(sorted, count, OPENS_PERCENT);
+    size_t recent = 0;
+    while (recent < count && sorted[recent].at >= c->at - ABANDONED_MS)
+        recent++;
+    return majority.failing > 0 ? majority : find_outage(sorted, recent, STAYS_OPEN_PERCENT);
+}
+
 static void report(const struct counted_endpoint *sorted, struct share share, doctor_found *found,
                    void *ctx) {
     struct check c;
@@ -174,9 +187,8 @@ void external_endpoint_findings(struct service *s, const struct server_alerting 
         struct counted_endpoint *endpoints = (void *)c.endpoints.p;
         const size_t count = c.endpoints.n / sizeof *endpoints;
         qsort(endpoints, count, sizeof *endpoints, compare_endpoints);
-        const size_t open_percent = now - open_since < SETTLING_MS ? 0 : STAYS_OPEN_PERCENT;
-        const struct share outage =
-            find_outage(endpoints, count, c.is_open ? open_percent : OPENS_PERCENT);
+        const struct share outage = c.is_open ? find_lasting_outage(&c, endpoints, count)
+                                              : find_outage(endpoints, count, OPENS_PERCENT);
         if (outage.failing > 0)
             report(endpoints, outage, found, ctx);
     }

@@ -32,7 +32,8 @@ void recovery_note_end(struct engine *e, struct queue *q, const struct delivery_
     const bool is_late =
         end->repeated_since != 0 && end->now - end->repeated_since >= OUTAGE_MS_MIN;
     if (end->result == DELIVERY_FAILED) {
-        end->delivery->has_own_wait = end->has_rule || end->wait_ms > 0;
+        /* The backoff may far exceed a short Retry-After, for which the whole queue waits anyway. */
+        end->delivery->has_own_wait = end->has_rule || end->wait_ms > SHORT_WAIT_MS;
         r->first_failure_at = r->failures++ == 0 ? end->now : r->first_failure_at;
         r->last_failure_at = end->now;
         r->late_failure_at = is_late ? end->now : r->late_failure_at;

@@ -344,3 +344,18 @@ def test_a_share_that_hovers_around_one_half_keeps_one_page(site, customers):
     some.answer(200, [2])
     site.run(11 * MINUTE, 20 * MINUTE, 2 * MINUTE, 2 * MINUTE)
     assert states(site) == [PAGE, RECOVERY]
+
+
+def test_abandoned_endpoints_do_not_keep_a_later_page_open(site, customers):
+    some = customers(12, backoff={"kind": "fixed", "base_seconds": 600, "jitter": "none"})
+    some.break_after_a_success(range(4), 404)
+    for _ in range(9):
+        site.run(20 * MINUTE)
+        some.send()
+    some.answer(500, range(4, 12))
+    some.send()
+    site.run(6 * MINUTE)
+    assert states(site) == [PAGE]
+    some.answer(200, range(4, 12))
+    site.run(11 * MINUTE, 11 * MINUTE, 2 * MINUTE, 2 * MINUTE)
+    assert states(site) == [PAGE, RECOVERY]

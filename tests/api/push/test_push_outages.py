@@ -13,6 +13,7 @@ class Webhook:
     def __init__(self, client, endpoint):
         self.queue, self.endpoint, self.seconds, self.outage = client.queue("orders"), endpoint, 0, None
         self.outages = {}  # by event
+        self.headers = {}
 
     def put(self, **policy):
         self.queue.put(push={"url": self.endpoint.url, "timeout_seconds": 600}, max_processing=1, **policy)
@@ -25,7 +26,7 @@ class Webhook:
         while self._in_flight():
             call = self.endpoint.take()
             path = f"{self.queue.path}/messages/{call.headers['Nixie-Message']}"
-            call.respond(self.outage or self.outages.get(int(call.body), int(call.body)))
+            call.respond(self.outage or self.outages.get(int(call.body), int(call.body)), headers=self.headers)
             eventually(lambda path=path, call=call: self._has_ended(path, int(call.headers["Nixie-Attempt"])))
 
     def _in_flight(self):
@@ -135,6 +136,21 @@ def test_the_retries_of_an_outage_follow_unless_their_wait_is_declared(webhook, 
     webhook.step(1, 200)
     webhook.step(1)
     assert webhook.queue.counts()["succeeded"] == (3 if follows else 1)
+
+
+def test_the_retries_of_long_throttling_follow_once_retry_after_has_passed(webhook):
+    webhook.put()
+    webhook.outage, webhook.headers = 429, {"Retry-After": 60}
+    webhook.step(0, 200)
+    for _ in range(90):
+        webhook.step(60)
+    webhook.step(0, 200)
+    webhook.outage, webhook.headers = None, {}
+    webhook.step(59)
+    assert webhook.queue.counts()["succeeded"] == 0
+    for _ in range(3):
+        webhook.step(2)
+    assert webhook.queue.counts()["succeeded"] == 2
 
 
 def test_the_retries_of_a_partial_outage_follow_the_first_that_succeeds(webhook):
