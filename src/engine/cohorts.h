@@ -11,7 +11,6 @@
  *    are, but the window counts them as successes.
  * C7 If the broker proves single letters, they form a cohort of their own, and do not wait for the others.
  * C8 No letter closes or counts as consumed before the time that a late return of its topic has taken (return_time.h).
- * C9 The sample of an adaptive job fails if its period ends while more messages than its own may still be ahead of it.
  *
  * `clock_ms` is the monotonic clock of struct round_request. */
 #pragma once
@@ -42,7 +41,6 @@ struct cohort_report {
     const char *wait_basis; /* a static noun phrase, or NULL */
     bool may_miss_failures; /* C1 */
     uint64_t depth;         /* as in struct source_cohort */
-    uint64_t ahead;         /* the same, unless the user has set the observation period; C9 */
     uint64_t open_max;      /* as in struct source_destination */
     int64_t
         return_ms; /* the time for retries of a letter that has left the queue, or is in `proven` */

@@ -226,7 +226,7 @@ struct source_destination {
         int64_t retry_ms; /* as in struct source_cohort */
         int64_t sample_retry_ms; /* the minimum that is assumed until a sample has passed */
     } forecast;
-    /* Set by inspect(): half of the free places, and at least 1, if a full queue drops its oldest messages; otherwise 0. */
+    /* Set by inspect(): half of the free places, and at least 1, if the queue has a limit; otherwise 0. */
     uint64_t open_max;
     /* Written by source_destination_report. */
     struct buf findings;         /* each a kind (1 byte) and a text with its NUL */
@@ -266,7 +266,6 @@ struct source_cohort {
     /* Any number that changes when the consumer advances, or while that cannot be known yet. Kept between calls. */
     int64_t progress;
     uint64_t depth; /* unless proven: all messages of the queue, also those in flight; 0: unknown */
-    uint64_t ahead; /* with only a depth: so many messages may not have left before the letters */
     /* Optional output: one for each sent id. Initially false, and kept between calls. */
     bool *is_proven;
 };

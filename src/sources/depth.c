@@ -44,7 +44,6 @@ void depth_conclude(struct depth_history *history, struct span queue, struct dep
                                "the queue %.*s has not drained, and shows no consumer activity",
                                (int)queue.n, queue.p);
     cohort->progress += is_new_low;
-    cohort->ahead = (uint64_t)count_ahead(history);
     if (history->lowest == 0 || is_new_low)
         history->lowest = reading.messages;
 }

@@ -8,7 +8,7 @@
 enum { PERIOD_S = 10 };
 
 static const char *failing_topic = "", *abandoned_topic = "";
-static uint64_t queue_depth, messages_ahead, open_max;
+static uint64_t queue_depth, open_max;
 static bool is_advancing;
 
 static uint32_t send_first(unsigned letters, struct job_new options) {
@@ -28,7 +28,6 @@ static void report(uint64_t id, enum evidence evidence) {
                                          .wait_ms = PERIOD_S * INT64_C(1000),
                                          .has_advanced = is_advancing,
                                          .depth = queue_depth,
-                                         .ahead = messages_ahead,
                                          .open_max = open_max};
     engine_cohort_report(rig.engine, rig.now, id, &result);
 }
@@ -87,18 +86,6 @@ static void without_proof_the_window_at_most_doubles_per_period(void) {
     restart();
     CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 30);
     end();
-}
-
-static void a_standing_backlog_stops_an_adaptive_job_after_its_sample(void) {
-    for (messages_ahead = 3; messages_ahead > 0; messages_ahead--) {
-        const uint32_t number = send_first(30, (struct job_new){.sample = 2, .is_adaptive = true});
-        observe(EVIDENCE_ACTIVE, 2 * PERIOD_S);
-        const struct job_view v = job(number);
-        CHECK(messages_ahead > 2
-                  ? v.state == JOB_STOPPED && v.sent == 2 && contains(v.stop_reason, "--observe")
-                  : v.state == JOB_RUNNING);
-        end();
-    }
 }
 
 static void the_window_stays_within_the_room_of_its_destination(void) {
@@ -426,7 +413,6 @@ int main(void) {
     RUN(a_job_waits_for_its_consumer_and_continues_after_the_proof);
     RUN(by_default_the_wait_ends_once_the_consumer_has_stalled);
     RUN(without_proof_the_window_at_most_doubles_per_period);
-    RUN(a_standing_backlog_stops_an_adaptive_job_after_its_sample);
     RUN(the_window_stays_within_the_room_of_its_destination);
     RUN(one_idle_reading_does_not_report_an_absent_consumer);
     RUN(each_wait_names_the_option_that_ends_it);

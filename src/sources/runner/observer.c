@@ -41,7 +41,6 @@ static bool observe(struct source_session *s) {
     const struct connector *connector = s->definition->connector;
     const char *blind = v->cohort.destination->blind;
     const int64_t progress = v->cohort.progress;
-    v->cohort.ahead = 0;
     bool ok = source_session_connect(s, connector->writer_open, connector->writer_close);
     if (ok && !v->is_inspected)
         ok = v->is_inspected = inspection_run(&v->inspection, connector, &s->context, s->handle);
@@ -136,7 +135,6 @@ static void report(const struct runner *r, const struct observation *v) {
         .may_miss_failures = destination_may_miss_failures(c->destination),
         .has_advanced = v->has_advanced,
         .depth = c->depth,
-        .ahead = c->destination->observe_ms == 0 ? c->ahead : 0,
         .open_max = c->destination->open_max,
         .proven = span_of(c->is_proven, c->evidence == EVIDENCE_BEHIND ? c->sent_id_count : 0),
         .return_ms = destination_wait(r->definition, c->destination, settled).ms};

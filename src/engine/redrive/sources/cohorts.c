@@ -272,24 +272,6 @@ static void close_without_evidence(struct job *j, struct cohort *c, int64_t at) 
     text_replace(&j->sending.sample_obstacle, span_str(c->reason));
 }
 
-static bool is_sampling(const struct job *j) {
-    return needs_evidence(j) && !j->image.sample_passed;
-}
-
-/* C9. A depth does not show how fast the consumer is, so only the user can say how long that backlog takes. */
-static void check_backlog(struct job *j, const struct cohort *c, uint64_t ahead) {
-    if (!is_decided(c) || !is_sampling(j) || !job_is_adaptive(&j->image) ||
-        ahead <= j->image.sample)
-        return;
-    char text[SAMPLE_REASON_MAX];
-    snprintf(
-        text, sizeof text,
-        "up to %" PRIu64
-        " messages may still be ahead of it; a redrive with --observe waits for as long as they take",
-        ahead);
-    text_replace(&j->sending.sample_obstacle, span_str(text));
-}
-
 static void prove(struct job *j, struct cohort *c, int64_t clock_ms, int64_t wait_ms) {
     c->evidence = EVIDENCE_PROVEN;
     c->taken_at = clock_ms;
@@ -368,7 +350,6 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         break;
     case EVIDENCE_ACTIVE:
         count_activity(c, clock_ms, report->wait_ms);
-        check_backlog(j, c, report->ahead);
         break;
     case EVIDENCE_PROVEN:
         prove(j, c, clock_ms, report->wait_ms);
@@ -451,6 +432,10 @@ static void apply_depths(struct engine *e, struct job *j, int64_t now, int64_t c
 }
 
 /* -- closing ----------------------------------------------------------------------------------- */
+
+static bool is_sampling(const struct job *j) {
+    return needs_evidence(j) && !j->image.sample_passed;
+}
 
 static enum err close_member(struct engine *e, struct job *j, struct cohort *c,
                              const struct slot *s, int64_t now, int64_t clock_ms) {
