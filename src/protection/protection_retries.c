@@ -71,15 +71,16 @@ static uint32_t recent_key_failures(const struct protection *p, const struct ret
     return key != NULL ? streak_recent_failures(&key->streak, m->now) : 0;
 }
 
-/* The messages of an ordered key fail one after another, without a chance for a success in between. So they count only if another key
- * can end the wait with a success, and only for as long as one message may block its key. */
+/* The messages of an ordered key fail one after another, without a chance for a success in between. So they count only under a delivery
+ * limit, which is used up at once; if another key can end the wait with a success; and for as long as one message may block its key. */
 static uint32_t failures_in_a_row(const struct protection *p, const struct retry_facts *m) {
     const struct streak *s = &p->queue.streak;
     if (!m->blocks_key)
         return MAX(s->failures, recent_key_failures(p, m));
     const bool is_new =
         m->now - s->since < suspension_max_ms(m->policy->outage_ms, TIME_NEVER, true);
-    return m->has_other_work && is_new ? s->failures : 0;
+    const bool has_limit = effective_delivery_limit(m->policy, false) != UNLIMITED;
+    return has_limit && m->has_other_work && is_new ? s->failures : 0;
 }
 
 static uint64_t count_failing(const struct protection *p, const struct retry_facts *m) {

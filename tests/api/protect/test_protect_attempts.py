@@ -141,7 +141,7 @@ def test_bad_heads_do_not_block_the_only_key_for_an_hour(world, order):
 
 
 def test_an_outage_does_not_kill_the_backlog_of_the_first_key(world):
-    queue = world.queue(protect=True, max_retries=3, order="block", backoff={"kind": "fixed", "base_seconds": 0})
+    queue = world.queue(protect=True, max_deliveries=5, order="block", backoff={"kind": "fixed", "base_seconds": 0})
     queue.batch([keyed(f"a{i}", "a") for i in range(10)])
     queue.enqueue("b0", key="b", delay_seconds=60)
     crew = Crew(world, queue, "a", slots=1)
@@ -154,7 +154,7 @@ def test_an_outage_does_not_kill_the_backlog_of_the_first_key(world):
 
 
 def test_a_run_of_bad_messages_blocks_its_key_only_once(world):
-    queue = world.queue(protect=True, max_retries=2, order="block", backoff={"kind": "fixed", "base_seconds": 0})
+    queue = world.queue(protect=True, max_deliveries=3, order="block", backoff={"kind": "fixed", "base_seconds": 0})
     queue.batch([keyed(payload, "k") for payload in ["bad"] * 8 + ["good"]])
     queue.enqueue("later", key="other", delay_seconds=24 * 3600)
     crew = Crew(world, queue, "a", slots=1)
