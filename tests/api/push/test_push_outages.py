@@ -139,10 +139,11 @@ def test_the_retries_of_an_outage_follow_unless_their_wait_is_declared(webhook, 
 
 
 def test_the_retries_of_long_throttling_follow_once_retry_after_has_passed(webhook):
+    """Failures count after an hour. At any jitter, the third has happened after 70 minutes, and its retry is far from due."""
     webhook.put()
     webhook.outage, webhook.headers = 429, {"Retry-After": 60}
     webhook.step(0, 200)
-    for _ in range(90):
+    for _ in range(70):
         webhook.step(60)
     webhook.step(0, 200)
     webhook.outage, webhook.headers = None, {}
