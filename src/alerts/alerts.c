@@ -550,10 +550,6 @@ bool alerts_default_is_replaceable(const struct alerts *a) {
     return a != NULL && a->routing.is_replaceable;
 }
 
-static bool is_snoozed(const struct alerts *a, struct span queue, int64_t now) {
-    return alerts_snoozed_until(a, queue, now) != 0;
-}
-
 struct server_alerting alerts_describe(const struct alerts *a) {
     struct server_alerting facts = {0};
     if (a != NULL) {
@@ -563,7 +559,7 @@ struct server_alerting alerts_describe(const struct alerts *a) {
         facts.failing_count = receivers->count;
         facts.reload_error = a->reload_error;
         facts.alerts = a;
-        facts.is_snoozed = is_snoozed;
+        facts.snoozed_until = alerts_snoozed_until;
         facts.external_outage_since =
             server_alerts_problem_since(a->server, PROBLEM_EXTERNAL_ENDPOINTS, "");
         facts.has_external_relapse =

@@ -182,15 +182,12 @@ static bool is_cluster_unexamined(const struct server_alerts *s) {
     return view.is_disconnected || view.is_hung;
 }
 
-static bool is_source_starting(const struct service *service, const char *name) {
+static bool is_source_unexamined(const struct service *service, const struct problem *p) {
     struct source_status status;
-    return sources_status(service->sources, span_str(name), &status) &&
-           status.state == SOURCE_STARTING;
-}
-
-static bool may_miss_stalls(const struct service *service, const char *name) {
-    struct source_status status;
-    return sources_status(service->sources, span_str(name), &status) && status.may_miss_stalls;
+    if (!sources_status(service->sources, span_str(p->subject), &status))
+        return false;
+    return p->kind == PROBLEM_SOURCE_STALL ? status.may_miss_stalls
+                                           : status.state == SOURCE_STARTING;
 }
 
 static bool is_token_expired(struct service *service, const char *name) {
@@ -215,10 +212,8 @@ static bool is_unexamined(const struct server_alerts *s, const struct problem *p
         return p->code == NULL && s->now - s->first_check_at < REFUSALS_RECOUNT_MS;
     if (p->kind == PROBLEM_RECEIVER)
         return reachability_is_failing(alerts_post_reachability(s->post), failing_receiver_id(p));
-    if (p->kind == PROBLEM_SOURCE)
-        return is_source_starting(service, p->subject);
-    if (p->kind == PROBLEM_SOURCE_STALL)
-        return may_miss_stalls(service, p->subject);
+    if (p->kind == PROBLEM_SOURCE || p->kind == PROBLEM_SOURCE_STALL)
+        return is_source_unexamined(service, p);
     return p->kind == PROBLEM_TOKEN && is_token_expired(service, p->subject);
 }
 

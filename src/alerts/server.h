@@ -19,7 +19,7 @@ void server_alerts_free(struct server_alerts *s);
 struct watch *server_alerts_watch(const struct server_alerts *s);
 const char *server_alerts_host(const struct server_alerts *s);
 struct backup_expectation server_alerts_backup_expectation(const struct server_alerts *s);
-/* The start of the open problem of a kind without subjects, or 0. */
+/* The start of the open problem of that kind and subject, or 0. */
 int64_t server_alerts_problem_since(struct server_alerts *s, enum problem_kind kind,
                                     const char *subject);
 /* Runs the checks, and raises the alerts and recoveries that are due. */

@@ -180,8 +180,8 @@ struct server_alerting {
     struct backup_expectation backups;
     int64_t external_outage_since; /* the start of the open problem D186, or 0 */
     bool has_external_relapse;     /* a second one is open, with the subject below */
-    const struct alerts *alerts;   /* for `is_snoozed`; both are NULL without alerts */
-    bool (*is_snoozed)(const struct alerts *alerts, struct span queue, int64_t now);
+    const struct alerts *alerts;   /* for `snoozed_until`; both are NULL without alerts */
+    int64_t (*snoozed_until)(const struct alerts *alerts, struct span queue, int64_t now);
     const struct failing_receiver *failing;
     size_t failing_count;
     const char

@@ -5,6 +5,7 @@
 #include "diagnosis/fingerprint/fingerprint.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 static const char *const kind_names[INCIDENT_KIND_COUNT] = {[INCIDENT_LATE] = "late",
@@ -256,9 +257,10 @@ static void add_deletion_step(const struct incident_view *v, struct buf *out) {
 }
 
 static void add_redrive(const struct incident_view *v, const char *key, struct buf *out) {
-    buf_add_str(out, ", and redrive the letters with `nixie redrive ");
-    shell_put_argument(out, v->queue);
-    buf_printf(out, " group:%s`", key);
+    char filter[sizeof " group:" + GROUP_KEY_SIZE];
+    snprintf(filter, sizeof filter, " group:%s", key);
+    buf_add_str(out, ", and redrive the letters with ");
+    add_command("redrive", v->queue, filter, out);
 }
 
 static void add_acknowledgement(const struct incident_view *v, const char *key, struct buf *out) {
@@ -305,9 +307,10 @@ static void add_unattended_step(const struct incident_view *v, const char *key, 
 }
 
 static void add_inspection(struct span queue, uint64_t run, struct buf *out) {
-    buf_add_str(out, "inspect the run with `nixie show ");
-    shell_put_argument(out, queue);
-    buf_printf(out, " %" PRIu64 "`", run);
+    char id[24];
+    snprintf(id, sizeof id, " %" PRIu64, run);
+    buf_add_str(out, "inspect the run with ");
+    add_command("show", queue, id, out);
 }
 
 static void add_schedule_step(const struct incident_view *v, const char *key, struct buf *out) {

@@ -31,7 +31,7 @@ struct tracked_delivery {
     bool was_requeued_in_group : 1; /* by a consumer that went on */
     bool has_retry_route : 1;
     bool is_unprotected : 1; /* its retry is not suspended */
-    bool has_own_wait : 1;   /* a rule or the consumer has set the wait for its retry */
+    bool has_own_wait : 1;   /* a rule has set the wait for its retry, or the consumer a long one */
 };
 
 /* A message without a key has the name of its task instead, if that is known. This bit of `key` tells them apart. */

@@ -61,7 +61,7 @@ static bool has_lasted(const struct census *c, const struct endpoint_times *t) {
 static int64_t missing_objective_since(const struct census *c, struct span queue) {
     const struct server_alerting *a = c->alerting;
     const struct incident_list list = engine_incidents(c->engine, queue);
-    if (list.count == 0 || (a->alerts != NULL && a->is_snoozed(a->alerts, queue, c->now)))
+    if (list.count == 0 || (a->alerts != NULL && a->snoozed_until(a->alerts, queue, c->now) != 0))
         return 0;
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
         if (x->kind == INCIDENT_LATE || (x->kind == INCIDENT_DYING && x->is_active))

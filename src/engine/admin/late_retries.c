@@ -134,7 +134,7 @@ void late_retries_review(const struct engine *e, struct queue *q, int64_t finish
                              visit_set(&w, q, SET_WAITING);
     /* In a small queue, each message dies before the next two are late. */
     if (w.found.without_success > 0 && !w.is_outage_acknowledged)
-        w.found.without_success += late_deaths_count(state);
+        w.found.without_success += state->late_deaths;
     const bool is_outage = w.found.without_success >= OUTAGE_LATE_MESSAGES ||
                            (!is_complete && w.succeeded_at < w.late_until);
     if (is_outage)

@@ -288,10 +288,9 @@ static struct death_note death_in(const struct engine *e, const struct queue *q,
 static void note_late_death(struct queue *q, int64_t due_at, int64_t first_failed_at, int64_t now) {
     struct objective_state *state = &q->objective_state;
     const int64_t finish_ms = q->effective.objectives.finish_ms;
-    const int64_t succeeded_at = state->incidents.succeeded_at;
     if (finish_ms != 0 && due_at != 0 && due_at <= now - finish_ms &&
-        first_failed_at > succeeded_at)
-        state->late_deaths = (struct late_deaths){late_deaths_count(state) + 1, succeeded_at};
+        first_failed_at > state->incidents.succeeded_at)
+        state->late_deaths++;
 }
 
 void health_note_death(struct engine *e, struct queue *q, const struct slot *s,

@@ -42,19 +42,14 @@ struct late_retries {
     bool is_postponed;
 };
 
-/* The late messages that have died, and whose first failure no success has followed. Not durable. */
-struct late_deaths {
-    uint64_t count;
-    int64_t succeeded_at; /* a later success voids the count */
-};
-
 /* Zeros while the queue meets its objectives with no excess. Higher layers count in it between the records. */
 struct objective_state {
     struct death_excess excess;
     int64_t late_since; /* from `finish_seconds` until half of it; otherwise 0 */
     struct incident_state incidents;
     struct drop_streak drops;
-    struct late_deaths late_deaths;
+    uint64_t
+        late_deaths; /* late messages that have failed and died since the last success; not durable */
     int64_t outage_seen_at; /* by late_retries_review; not durable */
     struct hold hold;
     struct acked_failure *acked;
@@ -83,8 +78,3 @@ void queue_compile_objectives(struct engine_state *st, struct queue *q);
 
 /* ERROR_UNKNOWN for NULL. */
 struct error_id group_error(const struct engine_state *st, const struct group *g);
-
-static inline uint64_t late_deaths_count(const struct objective_state *state) {
-    const struct late_deaths *d = &state->late_deaths;
-    return d->succeeded_at == state->incidents.succeeded_at ? d->count : 0;
-}

@@ -21,6 +21,7 @@ static void add_successes(const struct engine *e, struct queue *q, int64_t now, 
         incidents_advance(&state->incidents, &facts, now);
     }
     incidents_note_successes(&state->incidents, now, count);
+    state->late_deaths = 0;
 }
 
 static void add_to_excess(struct queue *q, int64_t now, uint64_t finished, bool is_death) {

@@ -175,27 +175,25 @@ static void check_length(const struct rabbit_topology *t, struct source_destinat
     }
 }
 
-/* Only the user knows how many more messages the consumers can take. */
-static void check_live_expiry(const struct rabbit_topology *t, struct source_destination *d,
-                              const struct rabbit_request *queue) {
+/* Returned letters wait in their queue, usually without a consumer. For a redrive, only the user knows how many more messages the
+ * consumers can take. */
+static void check_expiry(const struct rabbit_topology *t, struct source_destination *d,
+                         const struct rabbit_request *queue) {
     struct rabbit_settings s;
-    if (queue->consumers > 0 && rabbit_topology_settings(t, d->topic, &s) && s.ttl_ms >= 0)
-        source_destination_report(
-            d, FINDING_WARNING,
-            "The queue %.*s has a time to live of %" PRId64
-            " ms, so live messages can expire behind the letters. Set --rate to what its consumers can take in addition.",
-            TEXT(d->topic), s.ttl_ms);
-}
-
-/* Returned letters wait in their queue, usually without a consumer. */
-static void check_expiry(const struct rabbit_topology *t, struct source_destination *d) {
-    struct rabbit_settings s;
-    if (rabbit_topology_settings(t, d->topic, &s) && s.ttl_ms >= 0)
+    if (!rabbit_topology_settings(t, d->topic, &s) || s.ttl_ms < 0)
+        return;
+    if (d->is_return)
         source_destination_report(d, FINDING_WARNING,
                                   "The queue %.*s has a time to live of %" PRId64
                                   " ms, after which RabbitMQ %s the returned letters.",
                                   TEXT(d->topic), s.ttl_ms,
                                   s.dead_letter_exchange.p != NULL ? "dead-letters" : "deletes");
+    else if (queue->consumers > 0)
+        source_destination_report(
+            d, FINDING_WARNING,
+            "The queue %.*s has a time to live of %" PRId64
+            " ms, so live messages can expire behind the letters. Set --rate to what its consumers can take in addition.",
+            TEXT(d->topic), s.ttl_ms);
 }
 
 /* Reports the first letter whose second failure would not be collected. Without the topology, a letter's first failure
@@ -314,16 +312,14 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
     if (!check_routes(router, d, has_exchange, routes, count))
         return false;
     check_length(t, d, queue);
-    if (d->is_return) {
-        check_expiry(t, d);
+    check_expiry(t, d, queue);
+    if (d->is_return)
         return true;
-    }
     if (rabbit_count_is_refused(queue))
         source_destination_report(
             d, FINDING_WARNING,
             "No sample can pass in the queue %.*s. " RABBIT_COUNT_PERMISSION ".", TEXT(d->topic));
     check_consumers(t, d, queue);
-    check_live_expiry(t, d, queue);
     check_way_back(t, d, routes, count);
     forecast_retries(t, d, queue);
     return true;
