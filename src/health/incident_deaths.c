@@ -302,7 +302,7 @@ static void open_surges(struct incident_state *s, const struct death_facts *d,
         if (admit_known(s, &surge))
             open_surge(s, surge, counts);
     }
-    for (struct known_deaths known; known_deaths_take_daily_surge(s, d, &known);)
+    for (struct known_deaths known; known_deaths_take_slow_surge(s, d, &known);)
         if (admit_known(s, &known.harm))
             open_dying(s, known.harm, known.counts)->history.peak =
                 death_history_peak(&known.history);

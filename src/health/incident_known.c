@@ -7,11 +7,12 @@
 #include <sys/param.h>
 
 #define DAY_MS (INT64_C(24) * 60 * MINUTE_MS)
+#define SHORT_PERIOD_MS (DAY_MS / 8)
 
 enum {
     KNOWN_MAX = 16,
     EARLIER_DAYS = 8, /* includes the last run of a weekly batch */
-    DAILY_DEATHS_COUNTED_MAX = 4096,
+    DEATHS_COUNTED_MAX = 4096,
 };
 
 static void remove_known(struct incident_state *s, uint32_t index) {
@@ -107,28 +108,37 @@ static bool has_reported_deaths(const struct incident_state *s, struct error_id 
     return false;
 }
 
-/* Without a letter from before the previous day, that day may have had only the first minutes of a steady bug. */
-static bool has_daily_surge(const struct death_facts *d, struct error_id error, int64_t now) {
-    if (d->count_deaths(d->ctx, error, 0, now - 2 * DAY_MS, 1) == 0)
+/* The period by which an error's deaths are compared, or 0. Without a letter from before the previous period, that one may have had only
+ * the first minutes of a steady bug. */
+static int64_t comparable_period_ms(const struct death_facts *d, struct error_id error,
+                                    int64_t now) {
+    if (d->count_deaths(d->ctx, error, 0, now - 2 * DAY_MS, 1) > 0)
+        return DAY_MS;
+    return d->count_deaths(d->ctx, error, 0, now - 2 * SHORT_PERIOD_MS, 1) > 0 ? SHORT_PERIOD_MS
+                                                                               : 0;
+}
+
+static bool has_slow_surge(const struct death_facts *d, struct error_id error, int64_t now) {
+    const int64_t period_ms = comparable_period_ms(d, error, now);
+    if (period_ms == 0)
         return false;
     const uint64_t recent =
-        d->count_deaths(d->ctx, error, now - DAY_MS, now, DAILY_DEATHS_COUNTED_MAX);
+        d->count_deaths(d->ctx, error, now - period_ms, now, DEATHS_COUNTED_MAX);
     const uint64_t earlier_max = recent / SURGE_FACTOR;
     bool is_surge = recent > SURGE_TOLERATED_DEATHS;
-    for (int64_t day = 1; is_surge && day <= EARLIER_DAYS; day++) {
-        const int64_t until = now - day * DAY_MS;
-        is_surge =
-            d->count_deaths(d->ctx, error, until - DAY_MS, until, earlier_max + 1) <= earlier_max;
-    }
+    for (int64_t until = now - period_ms; is_surge && until >= now - EARLIER_DAYS * DAY_MS;
+         until -= period_ms)
+        is_surge = d->count_deaths(d->ctx, error, until - period_ms, until, earlier_max + 1) <=
+                   earlier_max;
     return is_surge;
 }
 
-bool known_deaths_take_daily_surge(struct incident_state *s, const struct death_facts *d,
-                                   struct known_deaths *ret) {
+bool known_deaths_take_slow_surge(struct incident_state *s, const struct death_facts *d,
+                                  struct known_deaths *ret) {
     for (uint32_t i = 0; i < s->known_count; i++) {
         const struct known_deaths *k = &s->known[i];
         if (k->history.minutes[0] > 0 && !has_reported_deaths(s, k->harm.error) &&
-            has_daily_surge(d, k->harm.error, s->minute_end)) {
+            has_slow_surge(d, k->harm.error, s->minute_end)) {
             *ret = *k;
             remove_known(s, i);
             return true;

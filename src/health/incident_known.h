@@ -11,6 +11,6 @@ void known_deaths_end_minute(struct incident_state *s, int64_t minutes,
 /* Removes an error whose last five minutes are a surge. False if there is none. */
 bool known_deaths_take_surge(struct incident_state *s, const struct death_facts *d,
                              struct known_deaths *ret);
-/* The same for an error whose last day is a surge. A small queue never has enough deaths in five minutes. */
-bool known_deaths_take_daily_surge(struct incident_state *s, const struct death_facts *d,
-                                   struct known_deaths *ret);
+/* The same for its last day or, in its first two days, its last three hours. A small queue never has enough deaths in five minutes. */
+bool known_deaths_take_slow_surge(struct incident_state *s, const struct death_facts *d,
+                                  struct known_deaths *ret);

@@ -188,6 +188,20 @@ def test_a_tenfold_day_is_a_surge(site, before, pages):
         assert site.at_pagerduty() == [True] * pages
 
 
+@pytest.mark.parametrize("before, pages", [(1, 1), (4, 0)])
+def test_a_cause_can_grow_tenfold_on_its_first_day(site, before, pages):
+    site.process([DIE])
+    site.acknowledge(for_seconds=7 * DAY)
+    for _ in range(3):
+        site.wait(4 * HOUR)
+        site.process([DIE] * before + [SUCCEED] * 100)
+    site.wait(4 * HOUR)
+    for _ in range(36):
+        site.process([DIE, SUCCEED])
+        site.wait(10 * MINUTE)
+    assert site.at_pagerduty() == [True] * pages
+
+
 def test_the_page_stays_open_when_its_acknowledgement_runs_out(start):
     site = Triage(start, *DURABLE)
     site.process([DIE])
