@@ -222,6 +222,16 @@ static void add_fix(const struct incident_view *v, const char *key, struct buf *
     buf_add_str(out, " shows");
 }
 
+/* Letters without an error may have expired, for example. */
+static void add_fix_for_deaths(const struct incident_view *v, const char *key, struct buf *out) {
+    if (v->cause != 0 && v->error.is_placeholder) {
+        buf_add_str(out, "find out why they died with ");
+        add_command("group", span_str(key), "", out);
+    } else {
+        add_fix(v, key, out);
+    }
+}
+
 static void add_late_step(const struct incident_view *v, const char *key, struct buf *out) {
     static const char *const steps[] = {
         [LATE_PAUSED] = "resume the queue with ",
@@ -277,7 +287,7 @@ static void add_mute(const char *key, struct buf *out) {
 
 static void add_dying_step(const struct incident_view *v, const char *key, struct buf *out) {
     const bool has_commands = v->declared.triage_ms != 0 && v->cause != 0;
-    add_fix(v, key, out);
+    add_fix_for_deaths(v, key, out);
     if (v->incident->letters > 0 && has_commands)
         add_redrive(v, key, out);
     else if (v->incident->letters > 0)
@@ -288,12 +298,7 @@ static void add_dying_step(const struct incident_view *v, const char *key, struc
 }
 
 static void add_unattended_step(const struct incident_view *v, const char *key, struct buf *out) {
-    if (v->cause != 0 && v->error.is_placeholder) {
-        buf_add_str(out, "find out why they died with ");
-        add_command("group", span_str(key), "", out);
-    } else {
-        add_fix(v, key, out);
-    }
+    add_fix_for_deaths(v, key, out);
     if (v->cause == 0)
         return;
     if (v->incident->letters == 0) {

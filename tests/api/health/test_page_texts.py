@@ -4,6 +4,7 @@ import pytest
 from lib.observe import eventually
 from lib.on_call import DIE, FAIL, HOUR, MINUTE, SUCCEED
 from lib.pager import Pager
+from lib.triage import NO_ERROR, Triage
 
 TEN_MINUTES = {"finish_seconds": 600}
 LATE = "jobs: a message has been due for 10m00s (objective: 10m00s), and "
@@ -151,3 +152,10 @@ def test_a_postponed_page_leads_with_its_largest_error(start):
     site.process([{**DIE, "error_class": "CardError"}] * 5)
     site.wait(10 * MINUTE)
     assert site.summaries() == ["CardError: rate - jobs: 5 messages have died (objective: 0%); this page has 1 more error"]
+
+
+def test_deaths_without_an_error_are_not_blamed_on_one(start):
+    site = Triage(start)
+    site.burst(outcome=NO_ERROR)
+    [page] = site.documents()
+    assert page["incident"]["next_step"].startswith(f"find out why they died with `nixie group {site.key('')}`, and redrive")
