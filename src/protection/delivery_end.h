@@ -24,8 +24,9 @@ struct tracked_delivery {
     /* Of the message: */
     bool has_failed : 1, was_lost : 1, was_suspended : 1;
     bool had_second_worker : 1, had_second_host : 1, had_second_version : 1;
-    bool is_only_requeued : 1; /* engine/delivery/dead_letters/last_retries.h */
-    uint32_t returns : 4;      /* engine/delivery/repeated_returns.h */
+    bool was_retried_early : 1; /* engine/delivery/recovery.h */
+    bool is_only_requeued : 1;  /* engine/delivery/dead_letters/last_retries.h */
+    uint32_t returns : 4;       /* engine/delivery/repeated_returns.h */
     /* Of its latest failure: */
     bool is_lost : 1;
     bool was_requeued_in_group : 1; /* by a consumer that went on */

@@ -16,12 +16,13 @@ enum {
 
 /* An outage that ends during the search for another one joins it. */
 static void begin_search(struct engine *e, struct queue *q, int64_t now, int64_t from,
-                         bool is_evident) {
+                         bool is_evident, bool has_retry_succeeded) {
     struct recovery *r = &q->guard->recovery;
     if (!q->effective.has_webhook_backoff)
         return;
     r->from = r->until != 0 ? MIN(r->from, from) : from;
     r->is_evident = is_evident || (r->until != 0 && r->is_evident);
+    r->has_retry_succeeded = has_retry_succeeded || (r->until != 0 && r->has_retry_succeeded);
     r->until = now;
     r->cursor = 0;
     guard_plan_review(e, q, now);
@@ -42,11 +43,11 @@ void recovery_note_end(struct engine *e, struct queue *q, const struct delivery_
     if (end->result != DELIVERY_SUCCEEDED)
         return;
     if (r->failures > 0 && r->last_failure_at - r->first_failure_at >= OUTAGE_MS_MIN)
-        begin_search(e, q, end->now, r->succeeded_at, r->failures >= EVIDENT_FAILURES);
+        begin_search(e, q, end->now, r->succeeded_at, r->failures >= EVIDENT_FAILURES, is_late);
     /* Other calls succeed throughout a partial outage, so only its own messages show its end. */
     if (is_late && end->now - r->late_failure_at >= OUTAGE_MS_MIN &&
         end->now - r->late_success_at >= SHORT_WAIT_MS) {
-        begin_search(e, q, end->now, r->late_success_at, false);
+        begin_search(e, q, end->now, r->late_success_at, false, true);
         r->late_success_at = end->now;
     }
     r->succeeded_at = end->now;
@@ -59,6 +60,9 @@ static bool failed_in_outage(const struct engine_state *st, const struct recover
     const struct extra *x = slot_extra(st, s);
     const struct tracked_delivery *d = delivery_find(st, s);
     if (!x->is_retry || x->is_deferred || (d != NULL && d->has_own_wait))
+        return false;
+    /* Otherwise each new message that succeeds would cost a rejected batch an attempt. */
+    if (d != NULL && d->was_retried_early && !r->has_retry_succeeded)
         return false;
     const int64_t failed_at = (int64_t)s->updated_at;
     return failed_at <= r->until && (r->is_evident ? failed_at : x->first_failed_at) >= r->from;
@@ -141,8 +145,11 @@ void recovery_step(struct engine *e, struct queue *q, int64_t now) {
         }
         const struct slot *s = slot_at(&e->st, i);
         r->cursor = slot_arrival(&e->st, s);
-        if (slot_extra(&e->st, s)->next_at > now + SHORT_WAIT_MS && failed_in_outage(&e->st, r, s))
+        if (slot_extra(&e->st, s)->next_at > now + SHORT_WAIT_MS &&
+            failed_in_outage(&e->st, r, s)) {
+            delivery_need(&e->st, s)->was_retried_early = true;
             make_due(e, s, now);
+        }
     }
     if (r->until != 0)
         guard_plan_review(e, q, now);

@@ -1,4 +1,5 @@
 /* A webhook's default backoff grows to hours. When a call succeeds after an outage, the retries of that outage therefore become due.
+ * If such an early retry fails, the message gets another only when some retry has succeeded.
  * In an ordered queue, no call is made while the first messages of all keys wait. One of them is then sent early, as a free probe.
  * A backoff that a user has declared stays exact. Not durable. Internal to src/engine/. */
 #pragma once

@@ -17,7 +17,8 @@ struct recovery {
     /* The outage whose retries are being made due: */
     int64_t from, until; /* until: 0 = none */
     bool is_evident;
-    uint64_t cursor; /* an arrival */
+    bool has_retry_succeeded; /* and not only a new message */
+    uint64_t cursor;          /* an arrival */
     /* The retry that was made due as a probe, and the time of its next attempt: */
     uint64_t probe_id;
     int64_t attempt_at;

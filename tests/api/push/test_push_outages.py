@@ -177,6 +177,36 @@ def test_a_rejected_event_keeps_its_backoff_while_others_succeed(webhook):
     assert [message["deliveries"] for message in webhook.queue.all(status="pending")] == [3]
 
 
+def fail_in_two_outages(webhook):
+    """Thirty events fail, also in the early retry after another event's success."""
+    webhook.put(breaker=None)
+    webhook.outages = {201: 500}
+    webhook.step(0, *[201] * 30)
+    for seconds in (5, 300):
+        webhook.step(seconds)
+    webhook.step(1, 200)
+    webhook.step(1)
+    webhook.step(60, 201)
+
+
+def test_a_rejected_batch_is_retried_early_only_once(webhook):
+    fail_in_two_outages(webhook)
+    for _ in range(3):
+        webhook.step(60, 200)
+        webhook.step(1)
+        webhook.step(60, 201)
+    assert [message["deliveries"] for message in webhook.queue.all(status="pending")][:30] == [4] * 30
+
+
+def test_it_is_retried_early_again_once_a_retry_has_succeeded(webhook):
+    fail_in_two_outages(webhook)
+    webhook.step(5)
+    webhook.outages = {}
+    for seconds in (300, 1):
+        webhook.step(seconds)
+    assert webhook.queue.counts()["pending"] == 0
+
+
 def blocked(webhook, status=200, **policy):
     """An event fails, and another waits behind it."""
     webhook.put(order="block", **policy)
