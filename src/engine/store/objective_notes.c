@@ -145,6 +145,16 @@ void objectives_note_late_error(struct engine *e, struct error_id from, const st
                               &death);
 }
 
+void objectives_note_regrouping(struct engine *e, struct error_id from, const struct group *to,
+                                int64_t died_at) {
+    struct queue *q = note_owner(e, to);
+    if (q == NULL || error_id_equal(from, group_error(&e->st, to)))
+        return;
+    const struct death_note death = death_note_of(e, to, died_at);
+    incidents_note_regrouping(&q->objective_state.incidents, &q->effective.objectives, from,
+                              &death);
+}
+
 /* One copy stands for a failure, and an edited copy for its original. */
 static bool stands_for_failure(const struct letter *l) {
     return l != NULL && !l->is_spare && l->edited_to == 0;

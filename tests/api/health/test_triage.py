@@ -484,3 +484,19 @@ def test_a_muted_cause_pages_only_for_an_outage_where_no_death_is_tolerated(star
         site.process([DIE])
         site.wait(5 * MINUTE)
     assert site.at_pagerduty() == [False, True]
+
+
+@pytest.mark.parametrize("is_over", [False, True])
+def test_a_page_follows_its_letters_into_another_cause(start, is_over):
+    site = Triage(start)
+    site.process([error("CardError")])
+    site.succeed(500)
+    site.process([DIE] * 30)
+    site.wait(2 * MINUTE)
+    if is_over:
+        site.succeed(1000)
+        site.wait(HOUR)
+    site.mark(merged_into=site.key("CardError"))
+    for _ in range(3):
+        site.wait(HOUR)
+    assert site.at_pagerduty() == [True] and len(site.documents()) == 1

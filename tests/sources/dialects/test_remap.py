@@ -1,7 +1,10 @@
 import json
+import time
 
-from lib.client import Client
+from lib.client import FORM, Client
+from lib.collector import Collector
 from lib.observe import eventually
+from lib.source_client import await_catch_up
 from lib.storage import compact_past
 
 MAPPING = {"body-topic": "from", "body-error-class": "error.type", "body-error": "error.text", "unwrap": "event"}
@@ -57,3 +60,23 @@ def test_a_remap_follows_the_default_topic_and_leaves_the_letters_of_a_job(nixie
     nixie.call("PATCH", f"/redrives/{job['id']}", {"state": "cancelled"})
     eventually(lambda: remap(nixie) == (1, 1, 0))
     assert [m["source"]["topic"] for m in nixie.letters()] == [None]
+
+
+def test_an_incident_follows_its_letters(start, tmp_path, broker):
+    def set_clock(minutes):
+        Client(nixie.server).get("/queues", now=time.strftime(FORM, time.gmtime(time.time() + minutes * 60)))
+
+    def causes_of_incidents(minutes):
+        set_clock(minutes)
+        return [incident["cause"] for incident in nixie.call("GET", "/queues/orders")["health"].get("incidents", [])]
+    nixie = Collector(lambda *flags, **_: start(*flags), tmp_path, broker, "--objectives-default", '{"dead_per_hour": 1}')
+    set_clock(0)
+    nixie.add()
+    await_catch_up(nixie.server)
+    broker.put(broker.dlq, [json.dumps({"error": "no zip"})] * 20)
+    nixie.wait(collected=20)
+    assert causes_of_incidents(3)
+    nixie.add(options={"body-error": "error"})
+    assert remap(nixie) == (20, 20, 0)
+    [cause] = [g["key"] for g in nixie.call("GET", "/groups?q=queue:orders")["groups"] if g["count"]]
+    assert causes_of_incidents(4) == causes_of_incidents(5) == [cause]
