@@ -544,17 +544,6 @@ void incidents_note_late_error(struct incident_state *s, const struct objectives
             s->open[i].harm.error = to;
 }
 
-void incidents_note_regrouping(struct incident_state *s, const struct objectives *o,
-                               struct error_id from, const struct death_note *death) {
-    incidents_note_late_error(s, o, from, death);
-    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (error_id_equal(x->harm.error, death->error))
-            return;
-    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (x->kind == INCIDENT_UNATTENDED && error_id_equal(x->harm.error, from))
-            x->harm.error = death->error;
-}
-
 /* The harm that includes a letter, or NULL. Its error may have changed since. */
 static struct harm *find_harm(struct incident_state *s, struct error_id error, int64_t died_at) {
     for (uint32_t i = 0; i < s->pending_count; i++)

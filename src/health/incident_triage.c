@@ -209,3 +209,14 @@ void triage_review(struct incident_state *s, const struct incident_facts *f) {
             incident_list_end(s, i);
     }
 }
+
+void incidents_note_regrouping(struct incident_state *s, const struct objectives *o,
+                               struct error_id from, const struct death_note *death) {
+    incidents_note_late_error(s, o, from, death);
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (error_id_equal(x->harm.error, death->error))
+            return;
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        if (x->kind == INCIDENT_UNATTENDED && error_id_equal(x->harm.error, from))
+            x->harm.error = death->error;
+}
