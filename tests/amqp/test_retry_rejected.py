@@ -6,6 +6,7 @@ import pika
 import pytest
 
 from lib.client import Client
+from lib.observe import eventually
 
 NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
 BREAKER = {"min_outcomes": 2, "open_seconds": 3600}
@@ -131,3 +132,17 @@ def test_only_a_rejection_without_a_hook_is_final(channel, orders, has_exchange,
     publish(channel, work.name, **change.get("headers", {}))
     assert reject_all(channel, work, change.get("requeue", False), change.get("error_class")) == 1
     assert (work.counts()["pending"], work.info()["dead_letters"]) == ((1, 0) if change else (0, 1))
+
+
+def test_a_requeue_before_a_final_rejection_makes_no_second_cause(channel, orders):
+    def has_rejected_both():
+        orders.client.post(f"{orders.path}/resume")  # the protection holds a lone retry
+        if method := channel.basic_get(orders.name)[0]:
+            channel.basic_reject(method.delivery_tag, requeue=False)
+        return orders.counts()["dead"] == 2
+    orders.put(protect=True, final_rejections=True, backoff=NO_BACKOFF)
+    for _ in range(2):
+        publish(channel, orders.name)
+    channel.basic_reject(channel.basic_get(orders.name)[0].delivery_tag, requeue=True)
+    eventually(has_rejected_both)
+    assert [cause["count"] for cause in orders.groups()] == [2]

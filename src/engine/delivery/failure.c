@@ -330,6 +330,7 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     struct record_event failure = has_error ? r.event : read_last_failure(e, s);
     struct failure_facts facts = facts_of_failure(e, s, &failure, d.reason);
     if (!has_error) {
+        facts = facts_without_placeholder(facts);
         r.event.error_class = failure.error_class;
         r.event.error = failure.error.n ? failure.error : span_str("rejected");
     }
