@@ -103,15 +103,8 @@ bool call_require_role(struct call *c, enum action action) {
     c->principal.action = action;
     if (principal_has_role_for(c->service, &c->principal, action))
         return true;
-    char text[80];
-    struct buf roles = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
-    for (enum role role = 0; role < ROLE_COUNT; role++) {
-        const unsigned rest = action_roles(action) >> role;
-        if (rest & 1) {
-            buf_add_str(&roles, roles.n == 0 ? "" : rest == 1 ? " or " : ", ");
-            buf_add_str(&roles, role_name(role));
-        }
-    }
+    char text[ROLES_TEXT_SIZE];
+    const struct span roles = action_roles_text(action, text);
     struct span name = principal_name(c->service, &c->principal);
     reply_problem(&c->reply, 403, "forbidden", "%s %.*s needs the role %.*s for this request",
                   caller_kind(c), (int)name.n, (const char *)name.p, (int)roles.n, text);

@@ -52,6 +52,18 @@ unsigned action_roles(enum action action) {
     return roles[action];
 }
 
+struct span action_roles_text(enum action action, char storage[ROLES_TEXT_SIZE]) {
+    struct buf roles = {.p = (uint8_t *)storage, .cap = ROLES_TEXT_SIZE, .max = ROLES_TEXT_SIZE};
+    for (enum role role = 0; role < ROLE_COUNT; role++) {
+        const unsigned rest = action_roles(action) >> role;
+        if (rest & 1) {
+            buf_add_str(&roles, roles.n == 0 ? "" : rest == 1 ? " or " : ", ");
+            buf_add_str(&roles, role_name(role));
+        }
+    }
+    return buf_span(&roles);
+}
+
 bool queue_patterns_next(struct span *rest, struct span *ret_pattern) {
     const uint8_t *end = rest->n > 0 ? memchr(rest->p, '\0', rest->n) : NULL;
     if (end == NULL)

@@ -43,6 +43,10 @@ int role_parse(struct span name); /* -1 if unknown */
 /* The set of roles that permit the action. */
 unsigned action_roles(enum action action);
 
+enum { ROLES_TEXT_SIZE = 80 };
+/* The names of those roles, as in "operate or admin". */
+struct span action_roles_text(enum action action, char storage[ROLES_TEXT_SIZE]);
+
 /* `patterns` is a sequence of NUL-terminated globs (base/glob.h). An empty sequence matches every name.
  * No other sequence matches the empty name, which stands for the whole server. */
 bool queue_patterns_match(struct span patterns, struct span name);

@@ -65,6 +65,12 @@ def test_a_method_admits_exactly_its_roles(admin, name):
     assert {role for role in ROLES if is_allowed(grant(admin, role, queues=["own", name]), method, name)} == ALLOWED[access]
 
 
+def test_a_refusal_names_the_missing_role(admin):
+    with connect(grant(admin, "consume")) as connection:
+        with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="it needs the role operate or admin"):
+            connection.channel().queue_purge("own")
+
+
 def test_every_method_that_the_server_accepts_is_classified():
     """A new method fails until it is in METHODS, or listed here because it acts only on its own connection and deliveries."""
     local = r"(connection|channel|confirm|tx|access)\..*|basic\.(ack|nack|reject|qos|cancel|cancel_ok|recover|recover_async)"

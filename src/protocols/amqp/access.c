@@ -60,9 +60,14 @@ static bool check(struct channel *c, enum action action, const char *kind, struc
                        : right == RIGHT_WRITE   ? "write "
                        : right == RIGHT_READ    ? "read "
                                                 : "";
+    char storage[ROLES_TEXT_SIZE];
+    const bool lacks_role =
+        has_token(s) && !principal_has_role_for(s->amqp->service, &s->principal, action);
+    const struct span roles = lacks_role ? action_roles_text(action, storage) : span_str("");
     channel_fail(c, CODE_ACCESS_REFUSED, method,
-                 "%saccess to %s '%.*s' in vhost '%.*s' refused for user '%s'", what, kind,
-                 TEXT(name), TEXT(session_vhost(s)), s->user);
+                 "%saccess to %s '%.*s' in vhost '%.*s' refused for user '%s'%s%.*s", what, kind,
+                 TEXT(name), TEXT(session_vhost(s)), s->user,
+                 lacks_role ? ": it needs the role " : "", TEXT(roles));
     return false;
 }
 
