@@ -24,6 +24,7 @@ UNCHANGED = [
 CHANGED = [
     python("ValidationError: 1 validation error for Order\nflavor\n  Field required [type=missing, input_value={}, input_type=dict]"),
     python('IntegrityError: duplicate key value violates unique constraint "UQ_1a2b3c4d5e6f708192a3b4c5d6e"'),
+    python("SMTPRecipientsRefused: {'ann@example.com': (550, b'5.1.1 no such user')}"),
     "QueryError: \nthe address is taken\n    at save (/app/save.js:10:3)",
 ]
 
@@ -44,4 +45,4 @@ def test_a_regroup_carries_a_mute_over_to_the_new_key(release, tmp_path):
         eventually(lambda: all(new.ask("GET", f"/groups/{key}")["count"] == 0 for key in keys))
         corrected = keys_of(new, CHANGED)
         assert set(corrected).isdisjoint(keys)
-        assert [(group["count"], group["muted"]) for group in (new.ask("GET", f"/groups/{key}") for key in corrected)] == [(2, True)] * 3
+        assert [(group["count"], group["muted"]) for group in (new.ask("GET", f"/groups/{key}") for key in corrected)] == [(2, True)] * len(CHANGED)

@@ -122,6 +122,13 @@ static bool is_http_status(const struct lexer *l, struct span number) {
            text_follows_status(number, rest);
 }
 
+/* True if `s` begins with a mail server's reply, as Python prints it: (550, b'no such user') */
+static bool is_smtp_reply(struct span s) {
+    return byte_at(s, 0) == '(' && is_one_of(byte_at(s, 1), "45") && is_digit(byte_at(s, 2)) &&
+           is_digit(byte_at(s, 3)) && span_starts_with(span_of(s.p + 4, s.n - 4), ", b") &&
+           is_one_of(byte_at(s, 7), "'\"");
+}
+
 /* `text` begins here and has a digit. */
 static bool is_code(const struct lexer *l, struct span text) {
     const size_t digits = count_of(text, is_digit);
@@ -129,6 +136,8 @@ static bool is_code(const struct lexer *l, struct span text) {
     if (text.n > CODE_BYTES_MAX || has_byte(text, '.'))
         return false;
     if (is_integer && is_http_status(l, text))
+        return true;
+    if (l->at > 0 && is_smtp_reply(span_of(text.p - 1, l->text.n - l->at + 1)))
         return true;
     const bool is_character_code = l->before.n == 3 && l->before.p[0] == '\''; /* '<' (code 60) */
     if (follows_loosely(l, WORDS_BEFORE_CODE) && !is_character_code &&
@@ -259,7 +268,8 @@ static size_t object_bytes(struct lexer *l) {
             continue;
         const struct span name = span_of(s.p + word, i - word);
         if (word_is(name, WORDS_BEFORE_CODE) || span_starts_with_nocase(name, "error") ||
-            span_equal_str(name, "kind") || span_equal_str(name, "message"))
+            span_equal_str(name, "kind") || span_equal_str(name, "message") ||
+            is_smtp_reply(span_of(s.p + i, s.n - i)))
             break;
         word = i + 1;
     }

@@ -1,4 +1,4 @@
-"""Different errors stay apart when only `detail` has their message, or only a constraint's name tells them apart."""
+"""Different errors stay apart when only `detail` has their message, or only a constraint's name or a reply's code tells them apart."""
 import json
 
 import pytest
@@ -71,6 +71,15 @@ def test_each_constraint_is_a_cause(queue, form, names):
     key = violate(names[0], 1)
     assert violate(names[1], 2) != key == violate(names[0], 3)
     assert names[0] in queue.client.group(key)["title"]
+
+
+@pytest.mark.parametrize("form", ["SMTPRecipientsRefused: {{'{0}@example.com': ({1}, b'5.0.0 <{0}@example.com> refused')}}",
+                                  "SMTPDataError: ({1}, b\"{0}'s mail\")"])
+def test_each_code_of_a_mail_server_is_a_cause(queue, form):
+    first, again, other = (die_with_detail(queue, python(form.format(*reply))) for reply in [("ann", 550), ("bo", 550), ("ann", 554)])
+    assert first == again != other
+    title = queue.client.group(other)["title"]
+    assert "554" in title and "@" not in title
 
 
 @pytest.mark.parametrize("form", ["no value for key 'cus_1a2b3c{}'", "the constraint of order_1a2b3c{} is broken", "no index 'logs-2027-0{}'"])
