@@ -42,6 +42,14 @@ static const struct letter *first_quiet_letter(const struct search *s, const str
     return l;
 }
 
+/* Successes have followed its cause before, and its worker has blamed the message. One such letter, like a bounced mail in a quiet night,
+ * is no sign that nothing works. */
+static bool is_usual_failure(const struct search *s, const struct group *cause,
+                             const struct letter *l) {
+    return slot_extra(s->st, slot_at(s->st, l->slot))->reason == REASON_PERMANENT &&
+           cause->image.first_seen < s->queue->objective_state.incidents.succeeded_at;
+}
+
 /* The successes from before the objective applied are unknown. */
 static int64_t page_time(const struct search *s, const struct group *g, const struct group *cause,
                          const struct letter *first) {
@@ -50,6 +58,8 @@ static int64_t page_time(const struct search *s, const struct group *g, const st
     const int64_t after =
         MAX(MAX(first->died_at, incidents->triage_from) - 1, incidents->succeeded_at);
     const struct letter *quiet = s->quiet_ms != 0 ? first_quiet_letter(s, g, after) : NULL;
+    if (quiet != NULL && is_usual_failure(s, cause, quiet))
+        quiet = first_quiet_letter(s, g, quiet->died_at);
     return quiet != NULL ? MIN(at, unattended_since(s, cause, quiet) + s->quiet_ms) : at;
 }
 
