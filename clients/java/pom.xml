@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>internal.nixie</groupId>
   <artifactId>nixie</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>Nixie for Java</name>
   <description>Producer, worker and error reporter for the Nixie message queue</description>
   <licenses>

@@ -7,6 +7,6 @@ from ._reporter import Reporter
 from ._uids import Outcome
 from ._worker import Worker
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 __all__ = ["ApiError", "Client", "Duplicate", "Message", "MessageState", "NixieError", "NotFoundError", "Outcome", "PermanentError",
            "Postpone", "Reporter", "UnavailableError", "Worker", "hooks"]
