@@ -332,14 +332,15 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     return o.n;
 }
 
-bool record_message_is_current(struct span meta, uint64_t id, uint64_t queue,
+bool record_message_is_current(struct span meta, uint64_t id, uint64_t queue, int64_t due_at,
                                const struct message_image *image, int64_t idempotency_until) {
+    const bool has_uid = meta.n > MESSAGE_ORIGIN_AT && meta.p[MESSAGE_ORIGIN_AT] & MESSAGE_HAS_UID;
     uint8_t expected[RECORD_META_MAX];
     struct out o = {expected, 0};
     put64(&o, id);
     put64(&o, queue);
-    put8(&o, MESSAGE_CARRIED |
-                 (meta.n > MESSAGE_ORIGIN_AT ? meta.p[MESSAGE_ORIGIN_AT] & MESSAGE_HAS_UID : 0U));
+    origin_put(&o, &(struct record_message){
+                       .how = MESSAGE_CARRIED, .due_at = due_at, .uid.is_set = has_uid});
     image_put(&o, image);
     const size_t until_at = o.n + 2 * sizeof(int64_t); /* after created_at and ttl_ms */
     return meta.n >= until_at + sizeof(int64_t) && memcmp(meta.p, expected, o.n) == 0 &&

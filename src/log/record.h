@@ -574,7 +574,7 @@ enum err record_history_get(struct span meta, struct span data,
 /* For copying records without decoding them: */
 /* True if compaction wrote this message record, and the members that can change still have these values. It does not
  * compare `untried`, which changes only together with the rest of the image. */
-bool record_message_is_current(struct span meta, uint64_t id, uint64_t queue,
+bool record_message_is_current(struct span meta, uint64_t id, uint64_t queue, int64_t due_at,
                                const struct message_image *image, int64_t idempotency_until);
 /* The position of the preceding history record; UINT64_MAX if `meta` is too short. */
 uint64_t record_history_previous(struct span meta);

@@ -147,6 +147,31 @@ static void unchanged_letters_are_not_reinserted(void) {
     rig_end(&rig);
 }
 
+static void letters_with_a_due_time_are_copied_in_blocks(void) {
+    uint64_t ids[LETTERS];
+    struct policy policy = policy_default();
+    policy.target_reasons = UINT32_MAX;
+    const struct policy_texts work = {.target = s("dlq")},
+                              dlq = {.extensions = s("{\"objectives\":{\"finish_seconds\":60}}")};
+    damage_begin(&rig, 1);
+    CHECK(engine_queue_put(rig.engine, rig.now, s("dlq"), &policy, &dlq, &(struct act){0},
+                           &(bool){false}) == OK);
+    CHECK(engine_queue_put(rig.engine, rig.now, s("q"), &policy, &work, &(struct act){0},
+                           &(bool){false}) == OK);
+    rig_die(&rig, &(struct rig_death){.queue = "q", .payload = "letter", .permanent = true},
+            LETTERS, ids);
+    CHECK(compact_past(&rig, log_end(rig.log)));
+    rig_restart(&rig);
+    const uint64_t id = ids[LETTERS / 2], reads = crash_io_counts(rig.disk).reads;
+    CHECK(compact_past(&rig, last_letter_position(id)));
+    CHECK(crash_io_counts(rig.disk).reads - reads < LETTERS);
+    rig_restart(&rig);
+    struct record_message m;
+    read_message(rig.engine, slot_of(&rig, id), &rig.engine->message, &m);
+    CHECK(m.due_at != 0);
+    rig_end(&rig);
+}
+
 /* Such a change leaves the record and the history adjacent. */
 static void a_letter_that_changed_without_an_event_keeps_the_change(void) {
     const uint64_t id = begin_with_copied_letters();
@@ -176,6 +201,7 @@ static void damage_among_unchanged_letters_gets_no_new_checksum(void) {
 
 int main(void) {
     RUN(unchanged_letters_are_not_reinserted);
+    RUN(letters_with_a_due_time_are_copied_in_blocks);
     RUN(a_letter_that_changed_without_an_event_keeps_the_change);
     RUN(damage_among_unchanged_letters_gets_no_new_checksum);
     RUN(reads_only_the_dead_letters);

@@ -69,9 +69,7 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
     read_message_but(e, s, LIMIT_PAYLOAD_AT_ONCE, into, ret);
 }
 
-/* A rewritten message replaces the records from which its due time follows. Earlier releases cannot read that field, so it is only
- * stored for an objective. */
-static int64_t due_at_to_store(const struct engine *e, const struct slot *s) {
+int64_t due_at_to_store(const struct engine *e, const struct slot *s) {
     const bool has_objective = queue_at(&e->st, s->queue)->effective.objectives.finish_ms != 0;
     if (!has_objective || s->deliveries == 0 || !log_allows_format(e->log, OBJECTIVES_FORMAT))
         return 0;

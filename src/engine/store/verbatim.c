@@ -1,6 +1,7 @@
 #include "engine/store/verbatim.h"
 
 #include "engine/store/damage.h"
+#include "engine/store/read.h"
 #include "engine/store/space.h"
 #include "engine/upkeep.h"
 
@@ -36,22 +37,23 @@ static bool is_whole_history(struct span stored, uint64_t position, uint64_t new
     return stored.n == 0 && previous == newest;
 }
 
-static bool is_unchanged(const struct engine_state *st, const struct slot *s, struct span stored) {
+static bool is_unchanged(const struct engine *e, const struct slot *s, struct span stored) {
+    const struct engine_state *st = &e->st;
     if (!log_block_is_intact(stored))
         return false;
     const struct log_record record = log_block_record(stored);
     const struct message_image image = slot_image(st, s);
     const struct extra *x = slot_extra(st, s);
     return record.type == RECORD_MESSAGE && record.bytes == slot_record_bytes(s) &&
-           record_message_is_current(record.meta, s->id, queue_at(st, s->queue)->number, &image,
-                                     idempotency_until(x)) &&
+           record_message_is_current(record.meta, s->id, queue_at(st, s->queue)->number,
+                                     due_at_to_store(e, s), &image, idempotency_until(x)) &&
            is_whole_history(skip(stored, record.bytes), slot_position(s) + record.bytes,
                             x->history);
 }
 
 bool verbatim_copy(struct engine *e, const struct any_record *r, struct span stored) {
     struct slot *s = slot_at(&e->st, slot_find(&e->st, r->message.id));
-    if (!is_unchanged(&e->st, s, stored) || space_drops_history(e, s) || damage_awaits_repair(e) ||
+    if (!is_unchanged(e, s, stored) || space_drops_history(e, s) || damage_awaits_repair(e) ||
         !log_has_room(e->log, LOG_USE_CLEAN, stored.n))
         return false;
     e->cleaned_bytes += stored.n;
