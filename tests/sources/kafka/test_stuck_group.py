@@ -107,6 +107,7 @@ def test_a_lasting_stall_pages_once_although_the_server_restarts(kafka, start):
         eventually(stuck.stalls)
         wait(10, 310)
         eventually(states)
+        eventually(lambda: Client(server).queue("nixie.alerts").counts()["processing"] == 0)  # or the call is repeated
         server.restart()
         wait(1, 70, 70)
         eventually(stuck.stalls)
