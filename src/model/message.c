@@ -107,7 +107,7 @@ int discard_reason_parse(struct span name) {
 
 bool reason_may_be_limit(enum reason r) {
     return r == REASON_MAX_RETRIES || r == REASON_DELIVERY_LIMIT || r == REASON_LEASE_EXPIRED ||
-           r == REASON_REJECTED || r == REASON_EXPIRED;
+           r == REASON_REJECTED;
 }
 
 enum decider reason_decider(enum reason r) {

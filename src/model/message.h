@@ -87,7 +87,7 @@ const char *decider_name(enum decider d);
 /* permanent and rejected are the receiver's decision, manual is an operator's, all else the
  * system's. */
 enum decider reason_decider(enum reason r);
-/* True if an exhausted limit on attempts, deliveries or time can give this reason. A rejection is one only where it is retried. */
+/* True if an exhausted limit on attempts or deliveries can give this reason. A rejection is one only where it is retried. */
 bool reason_may_be_limit(enum reason r);
 const char *discard_reason_name(enum discard_reason r); /* "bad data" */
 int discard_reason_parse(struct span name);             /* -1 when it is none */

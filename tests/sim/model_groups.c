@@ -58,20 +58,17 @@ static uint64_t key_with_reason(struct failure_facts facts, enum reason reason) 
 static uint64_t key_of(struct run *r, const struct model_death *d) {
     const struct failure_facts facts = facts_of(d);
     const enum reason reasons[] = {d->reason, REASON_MAX_RETRIES, REASON_DELIVERY_LIMIT,
-                                   REASON_LEASE_EXPIRED, REASON_EXPIRED};
-    enum { COUNT = sizeof reasons / sizeof *reasons };
-    uint64_t keys[COUNT] = {key_with_reason(facts, d->reason)}, chosen = 0;
-    bool is_limit = false;
-    for (size_t i = 1; i < COUNT; i++)
-        is_limit |= d->reason == reasons[i];
-    if (!d->has_error || !is_limit)
+                                   REASON_LEASE_EXPIRED};
+    uint64_t keys[4] = {key_with_reason(facts, d->reason)}, chosen = 0;
+    if (!d->has_error ||
+        (d->reason != reasons[1] && d->reason != reasons[2] && d->reason != reasons[3]))
         return keys[0];
-    for (size_t i = 0; i < COUNT; i++) {
+    for (size_t i = 0; i < 4; i++) {
         keys[i] = key_with_reason(facts, reasons[i]);
         if (model_primary(r->m, keys[i]) < r->m->group_count)
             return keys[i];
     }
-    for (size_t i = 0; i < COUNT && r->look && !chosen; i++)
+    for (size_t i = 0; i < 4 && r->look && !chosen; i++)
         chosen = look_has_group(r->look, d->queue, keys[i]) ? keys[i] : 0;
     return remember(r, chosen ? chosen : keys[0]);
 }

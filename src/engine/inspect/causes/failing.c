@@ -264,7 +264,7 @@ static struct cause_health judge_cause(const struct queue *q, const struct cause
                                        const struct queue_failures *f, int64_t now) {
     struct cause_health h = judge_involvement(c, f, now);
     if (!c->owns_letters || !may_have_steady_deaths(q, now) ||
-        c->group->image.reason == REASON_EXPIRED || !reason_is_limit_of(q, c->group->image.reason))
+        !reason_is_limit_of(q, c->group->image.reason))
         return h;
     const struct steady_deaths deaths = steady_deaths_of(&c->group->image, now);
     h.is_steady = deaths.is_steady;

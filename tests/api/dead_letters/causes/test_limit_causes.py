@@ -82,17 +82,6 @@ def test_a_retrying_message_keeps_its_cause_if_another_limit_ends_it(limited):
     assert (cause["key"], cause["count"], retrying["reason"], cause["reason"]) == (retrying["key"], 1, "max_retries", "delivery_limit")
 
 
-def test_a_retrying_message_keeps_its_cause_if_it_expires(limited):
-    limited.put(**POLICY, ttl_seconds=60)
-    for _ in range(2):
-        limited.enqueue()
-    limited.fail(limited.claim(), **BUG)
-    (retrying,) = limited.groups(retrying="yes")
-    limited.client.now = at(60)
-    causes = {cause["key"]: cause["count"] for cause in limited.groups()}
-    assert causes.pop(retrying["key"]) == 1 and list(causes.values()) == [1]
-
-
 def test_a_variable_is_learned_across_limits(limited):
     for die, tenant in zip(itertools.cycle(DEATHS), ["acme", "globex", "initech", "hooli", "umbrella"]):
         error = f"the tenant {tenant} has no plan"
