@@ -210,13 +210,11 @@ void triage_review(struct incident_state *s, const struct incident_facts *f) {
     }
 }
 
-void incidents_note_regrouping(struct incident_state *s, const struct objectives *o,
-                               struct error_id from, const struct death_note *death) {
-    incidents_note_late_error(s, o, from, death);
+void incidents_note_regrouping(struct incident_state *s, struct error_id from, struct error_id to) {
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (error_id_equal(x->harm.error, death->error))
+        if (error_id_equal(x->harm.error, to))
             return;
     for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
         if (x->kind == INCIDENT_UNATTENDED && error_id_equal(x->harm.error, from))
-            x->harm.error = death->error;
+            x->harm.error = to;
 }

@@ -218,9 +218,8 @@ bool incidents_note_repeat(struct incident_state *s, const struct objectives *o,
 /* A report has replaced the error of a letter. `death` has the new one. */
 void incidents_note_late_error(struct incident_state *s, const struct objectives *o,
                                struct error_id from, const struct death_note *death);
-/* A person is moving the letters of `from` to another cause, and this one has arrived. Their page follows them. */
-void incidents_note_regrouping(struct incident_state *s, const struct objectives *o,
-                               struct error_id from, const struct death_note *death);
+/* A person is moving the letters of `from` to a cause with the error `to`. Their page follows them, unless that error has its own. */
+void incidents_note_regrouping(struct incident_state *s, struct error_id from, struct error_id to);
 /* Retention or a consumer has removed a letter. */
 void incidents_note_lost_letter(struct incident_state *s, struct error_id error, int64_t died_at);
 /* A letter was sent to another queue, or has left another broker's observation without proof. `letter` describes only that one. */

@@ -14,15 +14,26 @@ enum {
     PROBE_WAIT_DIVISOR = 20, /* of the time for which its message has been failing */
 };
 
+struct ended_outage {
+    int64_t from;
+    bool is_evident;
+    bool has_retry_succeeded;
+};
+
 /* An outage that ends during the search for another one joins it. */
-static void begin_search(struct engine *e, struct queue *q, int64_t now, int64_t from,
-                         bool is_evident, bool has_retry_succeeded) {
+static void begin_search(struct engine *e, struct queue *q, int64_t now,
+                         struct ended_outage outage) {
     struct recovery *r = &q->guard->recovery;
     if (!q->effective.has_webhook_backoff)
         return;
-    r->from = r->until != 0 ? MIN(r->from, from) : from;
-    r->is_evident = is_evident || (r->until != 0 && r->is_evident);
-    r->has_retry_succeeded = has_retry_succeeded || (r->until != 0 && r->has_retry_succeeded);
+    if (r->until != 0) {
+        outage.from = MIN(outage.from, r->from);
+        outage.is_evident |= r->is_evident;
+        outage.has_retry_succeeded |= r->has_retry_succeeded;
+    }
+    r->from = outage.from;
+    r->is_evident = outage.is_evident;
+    r->has_retry_succeeded = outage.has_retry_succeeded;
     r->until = now;
     r->cursor = 0;
     guard_plan_review(e, q, now);
@@ -43,11 +54,16 @@ void recovery_note_end(struct engine *e, struct queue *q, const struct delivery_
     if (end->result != DELIVERY_SUCCEEDED)
         return;
     if (r->failures > 0 && r->last_failure_at - r->first_failure_at >= OUTAGE_MS_MIN)
-        begin_search(e, q, end->now, r->succeeded_at, r->failures >= EVIDENT_FAILURES, is_late);
+        begin_search(e, q, end->now,
+                     (struct ended_outage){.from = r->succeeded_at,
+                                           .is_evident = r->failures >= EVIDENT_FAILURES,
+                                           .has_retry_succeeded = is_late});
     /* Other calls succeed throughout a partial outage, so only its own messages show its end. */
     if (is_late && end->now - r->late_failure_at >= OUTAGE_MS_MIN &&
         end->now - r->late_success_at >= SHORT_WAIT_MS) {
-        begin_search(e, q, end->now, r->late_success_at, false, true);
+        begin_search(
+            e, q, end->now,
+            (struct ended_outage){.from = r->late_success_at, .has_retry_succeeded = true});
         r->late_success_at = end->now;
     }
     r->succeeded_at = end->now;

@@ -145,14 +145,14 @@ void objectives_note_late_error(struct engine *e, struct error_id from, const st
                               &death);
 }
 
-void objectives_note_regrouping(struct engine *e, struct error_id from, const struct group *to,
-                                int64_t died_at) {
+void objectives_note_regrouping(struct engine *e, const struct letter *l, const struct group *to) {
+    const struct error_id old_error = group_error(&e->st, cause_of(e, l));
+    const struct error_id new_error = group_error(&e->st, to);
     struct queue *q = note_owner(e, to);
-    if (q == NULL || error_id_equal(from, group_error(&e->st, to)))
+    if (q == NULL || error_id_equal(old_error, new_error))
         return;
-    const struct death_note death = death_note_of(e, to, died_at);
-    incidents_note_regrouping(&q->objective_state.incidents, &q->effective.objectives, from,
-                              &death);
+    objectives_note_late_error(e, old_error, to, l->died_at);
+    incidents_note_regrouping(&q->objective_state.incidents, old_error, new_error);
 }
 
 /* One copy stands for a failure, and an edited copy for its original. */

@@ -23,9 +23,8 @@ void objectives_note_repeat(struct engine *e, const struct slot *s, const struct
 /* A report has moved a letter from one cause to another. */
 void objectives_note_late_error(struct engine *e, struct error_id from, const struct group *to,
                                 int64_t died_at);
-/* A remap, a merge or a new rule for grouping has done so. */
-void objectives_note_regrouping(struct engine *e, struct error_id from, const struct group *to,
-                                int64_t died_at);
+/* A remap, a merge or a new rule for grouping is about to move the letter to the cause `to`. */
+void objectives_note_regrouping(struct engine *e, const struct letter *l, const struct group *to);
 
 /* A person has changed the state of a cause, or whether it is muted. */
 void objectives_note_cause_state(struct engine *e, const struct group *cause);

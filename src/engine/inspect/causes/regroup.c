@@ -158,9 +158,8 @@ void letter_regroup(struct engine *e, int64_t now, const struct slot *s, enum re
     struct group_choice choice;
     if (!choose_cause(e, now, s, home != NULL ? home : queue_at(&e->st, s->queue), task, &choice))
         return;
-    const struct error_id old_error = group_error(&e->st, group_at(&e->st, l->group));
     link_causes(e, l, &choice);
-    objectives_note_regrouping(e, old_error, group_by_number(&e->st, choice.group), l->died_at);
+    objectives_note_regrouping(e, l, group_by_number(&e->st, choice.group));
     for (; s != NULL && s->state != STATE_PROCESSING; s = copy_next(&e->st, s)) {
         if (!log_has_room(e->log, LOG_USE_SETTLE, 2 * LOG_DEATH_ROOM))
             return;

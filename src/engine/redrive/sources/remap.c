@@ -79,14 +79,6 @@ static void append_error(struct engine *e, const struct slot *s, const struct so
     append_history(e, &line, &position);
 }
 
-/* The cause has been appended, and the letter is about to move. */
-static void note_new_cause(struct engine *e, const struct slot *s,
-                           const struct group_choice *choice) {
-    const struct letter *l = slot_letter(&e->st, s);
-    objectives_note_regrouping(e, group_error(&e->st, group_at(&e->st, l->group)),
-                               group_by_number(&e->st, choice->group), l->died_at);
-}
-
 /* ERR_TOO_LARGE if the letter with its new error exceeds a frame. */
 static enum err rewrite(struct engine *e, const struct slot *s, int64_t now,
                         const struct source_item *item, bool has_new_error) {
@@ -114,7 +106,8 @@ static enum err rewrite(struct engine *e, const struct slot *s, int64_t now,
         log_frame_begin(e->log, bytes);
         group_append(e, &choice);
         if (has_new_error)
-            note_new_cause(e, s, &choice);
+            objectives_note_regrouping(e, slot_letter(&e->st, s),
+                                       group_by_number(&e->st, choice.group));
         carry_append(e, &m, &carry);
         if (has_new_error)
             append_error(e, s, item);
