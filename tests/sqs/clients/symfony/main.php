@@ -63,5 +63,12 @@ while (true) {
     } catch (TransportException $e) {
         fwrite(STDERR, $e->getMessage() . "\n");
         usleep(100000);
+    } catch (Exception $e) {
+        // AsyncAws can lose the body of a poll that it has retried. Symfony's worker then exits, and its supervisor starts another.
+        if ($e->getMessage() !== 'String could not be parsed as XML') {
+            throw $e;
+        }
+        fwrite(STDERR, "restarting the worker\n");
+        pcntl_exec(PHP_BINARY, ['-d', 'include_path=' . get_include_path(), __FILE__, $endpoint, $queue, $shop, '0']);
     }
 }
