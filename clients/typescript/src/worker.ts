@@ -191,8 +191,12 @@ class Worker {
       await presence.start();
       while (!this.#stopping.isSet) {
         const free = this.#concurrency - this.#usedSlots;
-        if (free <= 0) await this.#nextWake();
-        else for (const claimed of await this.#claimer.claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
+        if (free > 0) {
+          for (const claimed of await this.#claimer.claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
+        } else {
+          await this.#nextWake();
+          await setImmediate(); // Node delivers a pending signal only after the responses that are ready with it
+        }
       }
     } finally {
       this.stop();

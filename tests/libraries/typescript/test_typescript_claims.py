@@ -1,5 +1,6 @@
 """A request that frees all slots also claims for them. contract/test_lost_replies.py covers the loss of its reply."""
 import json
+import signal
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -18,6 +19,13 @@ const handle = (message) => {
 process.on('SIGTERM', () => stop.abort());
 const options = { signal: stop.signal, warn: () => {}, logError: console.log };
 await nixie.work('orders', handle, { ...options, ...JSON.parse(process.env.OPTIONS) });
+"""
+BLOCK_ON_SIGUSR2 = """
+process.on('SIGUSR2', () => setImmediate(() => {
+  process.kill(process.pid, 'SIGTERM');
+  console.log('blocked');
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+}));
 """
 
 
@@ -64,6 +72,21 @@ def test_a_signal_during_a_synchronous_handler_prevents_the_claim(run: Run, conc
 
 def test_an_outcome_beside_a_running_handler_carries_no_claim(run: Run) -> None:
     run.start("wait", "signal", "good", concurrency=2).finish()
+    assert [request for request in run.requests if request[1]] == [("claim", True)]
+    assert run.statuses() == ["succeeded", "succeeded", "pending"]
+
+
+def test_a_signal_that_arrives_with_a_response_prevents_the_claim(run: Run) -> None:
+    def respond(exchange: Exchange) -> None:
+        if run.requests == [("claim", True), ("settle", False)]:
+            worker.process.send_signal(signal.SIGUSR2)
+            worker.until(lambda: "blocked" in worker.output.read_text(), lambda: "the worker did not block")
+        exchange.relay()
+
+    run.respond = respond
+    run.queue.batch([{"payload": payload} for payload in ("wait", "good", "good")])
+    worker = run.node(code=BLOCK_ON_SIGUSR2 + WORKER, NIXIE_SERVER=run.proxy.address, OPTIONS='{"concurrency": 2}')
+    worker.finish()
     assert [request for request in run.requests if request[1]] == [("claim", True)]
     assert run.statuses() == ["succeeded", "succeeded", "pending"]
 
