@@ -28,6 +28,8 @@ CELLS = {f"{consumer}-{row:02}": (consumer, row) for row in ALL_ROWS for consume
 QUICK = {"celery-01", "celery-02", "python-03", "python-04", "typescript-08", "boto3-09", "servicebus-10", "python-12"}
 # These cost several times as much with real consumers. The simulators redrive as in 5 to 7, and tests/fleet and tests/matrix have the others.
 SIMULATED_IN_GATE = {5, 6, 7, 11, 13, 15, 16, 17}
+# What the pager of `nixie init` gets in each incident of test_recommended.py. In the first, the queue allows no dead letter.
+PAGES = {1: 1, 2: 0, 3: 0, 4: 1, 5: 1, 11: 1, 12: 0, 13: 0}
 
 
 def adapter_class(consumer):

@@ -1,6 +1,6 @@
 """Generates RESULTS.md from the drills. To update it, run `python3 -m incidents.manual` in tests/."""
 from incidents import stability
-from incidents.cells import BROKER_ROWS, CELLS, CONSUMERS, FAILING
+from incidents.cells import BROKER_ROWS, CELLS, CONSUMERS, FAILING, PAGES
 from incidents.scenarios import INCIDENTS
 from lib.markdown import table
 from lib.server import ROOT
@@ -26,14 +26,14 @@ TITLES = {
 PROTECT = "[`protect`](../../docs/guides/protect.md)"
 NO_DEAD_LETTERS = "the objective `dead_share: 0`"
 INCIDENT_SETUP = {
-    1: f"A supervisor that restarts the worker; for the page, {NO_DEAD_LETTERS}",
+    1: f"A supervisor that restarts the worker; for the warning, {NO_DEAD_LETTERS}",
     2: "A time limit; see [below](#setup-by-consumer)",
     3: f"{PROTECT}, as `nixie doctor` advises",
     4: "The [alert](../../docs/guides/alerts.md) `new_group`",
-    6: f"For the second page, {NO_DEAD_LETTERS}",
+    6: f"For the second warning, {NO_DEAD_LETTERS}",
     8: "[`--when-deployed`](../../docs/guides/redrive.md#redrive-when-the-fix-is-deployed), and `NIXIE_WORKER_VERSION` in the worker",
-    9: f"[`order: park`](../../docs/guides/ordering.md), and a key on each event; for the page, {NO_DEAD_LETTERS}",
-    10: f"The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ; for the page, {NO_DEAD_LETTERS}",
+    9: f"[`order: park`](../../docs/guides/ordering.md), and a key on each event; for the warning, {NO_DEAD_LETTERS}",
+    10: f"The alert `soonest_expiry`; `expire_moved` if the queue's retention should apply in its DLQ; for the warning, {NO_DEAD_LETTERS}",
     11: PROTECT,
     12: f"{PROTECT}, and the alert `breaker_opened`",
     13: f"{PROTECT}, and the tenant as each message's key; over three deliveries if it fails for a minute or more",
@@ -87,7 +87,12 @@ outside the server. They use shortened leases, backoffs and observation periods.
 
 ## Incidents
 
-A *page* is a notification from the [alert](../../docs/guides/alerts.md) `unhealthy`, which every drill has.
+Nixie *warns* with the [alert](../../docs/guides/alerts.md) `unhealthy`, which every drill has. With the settings of `nixie init`, that
+warning goes to the chat, and the pager gets a *page* only if an objective is missed.
+
+The column "Pages" counts what the pager gets when Python, Celery and boto3 go through the incident with those settings. The staged outages
+end long before a message is an hour late, so they page nobody. In incident 1, Celery meets the crash in two pools, and each pages once. In
+incident 4, the second bug joins the page of the first.
 
 {incidents}
 
@@ -115,7 +120,7 @@ messages, either as the broker or from a [live topic](../../docs/sources/overvie
 
 def incident_row(number):
     incident, _, result = " ".join(INCIDENTS[number].__doc__.split()).partition(". ")
-    return [str(number), incident, result.removesuffix("."), INCIDENT_SETUP.get(number, "None")]
+    return [str(number), incident, result.removesuffix("."), str(PAGES.get(number, "Untested")), INCIDENT_SETUP.get(number, "None")]
 
 
 def setup_row(consumer):
@@ -132,7 +137,7 @@ def render(failing=FAILING):
         return [TITLES[consumer], *(results.get((consumer, number), missing) for number in INCIDENTS)]
 
     return TEMPLATE.format(
-        incidents=table(["#", "Incident", "Result", "Setup"], map(incident_row, INCIDENTS)),
+        incidents=table(["#", "Incident", "Result", "Pages", "Setup"], map(incident_row, INCIDENTS)),
         results=table(["Consumer", *map(str, INCIDENTS)], map(result_row, CONSUMERS)),
         setup=table(["Consumer", "For all incidents", "For single incidents"], map(setup_row, CONSUMERS)),
         impossible=table(["#", "Reason"], [[str(number), IMPOSSIBLE[number]] for number in lacking]))

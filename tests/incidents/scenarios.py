@@ -15,7 +15,7 @@ FREE_RETRY_PATIENCE_SECONDS = 150  # `protect` delays a free retry by up to two 
 ROUNDS, MAX_ROUNDS = 20, 90  # of a second or more each; `protect` reacts after 12 s of failures
 OUTAGE_ROUNDS = 45  # several times as long as any consumer's retries
 ROUND_SECONDS_MAX = 10  # too short for a round of healthy orders that are delivered as probes
-NO_DEAD_LETTERS = {"dead_share": 0}  # the objective of an owner who wants a page for a single letter
+NO_DEAD_LETTERS = {"dead_share": 0}  # the objective of an owner who wants to hear of a single letter
 
 
 def buggy(order, _version):
@@ -71,7 +71,7 @@ def stage_crash(drill):
 
 
 def crash(drill):
-    """One message kills a worker that runs eight at once. It alone is dead, its cause says that the worker died, and it pages once."""
+    """One message kills a worker that runs eight at once. It alone is dead, its cause says that the worker died, and it warns once."""
     drill.configure(objectives=NO_DEAD_LETTERS)
     drill.adapter.prepare_for_crashes()
     poison, discarded = stage_crash(drill), set()
@@ -85,7 +85,7 @@ def crash(drill):
 
 
 def hang(drill):
-    """One message hangs its handler, and there is a time limit. It alone is dead, the worker goes on, and there is no page."""
+    """One message hangs its handler, and there is a time limit. It alone is dead, the worker goes on, and there is no warning."""
     ledger = drill.ledger
     hung, *_ = batch = drill.create(8)
 
@@ -146,7 +146,7 @@ def stage_outage(drill):
 
 
 def outage(drill):
-    """A dependency is down for longer than the retries last. It pages once, at most 30 of 1,000 messages die, and work resumes
+    """A dependency is down for longer than the retries last. It warns once, at most 30 of 1,000 messages die, and work resumes
     unattended."""
     drill.deploy("1")
     drill.catch_up()
@@ -155,7 +155,7 @@ def outage(drill):
 
 
 def two_bugs(drill):
-    """Two bugs appear a minute apart. There are two alerts, two pages and two causes, each with its exception, function and field."""
+    """Two bugs appear a minute apart. It warns twice, and announces two causes, each with its exception, function and field."""
     def trigger(**fields):
         ids = [order_id for _ in range(30) for order_id in drill.create(1, **fields) + drill.create(4)]
         expected = drill.dead_count() + 30
@@ -213,7 +213,7 @@ def redrive_with_late_errors(drill, count):
 
 
 def early_redrive(drill):
-    """1,000 letters are redriven before the fix. The job stops with at most 100 sent, and reports no success. Only the bug pages."""
+    """1,000 letters are redriven before the fix. The job stops with at most 100 sent, and reports no success. Only the bug warns."""
     redrive = redrive_with_late_errors(drill, 1000) if drill.adapter.can_report_late else Redrive(drill, dead_letters(drill, 1000))
     drill.wait(lambda: redrive.is_settled() or redrive.job()["sent"] > 100)
     job = redrive.job()
@@ -224,7 +224,7 @@ def early_redrive(drill):
 
 def relapse(drill):
     """The sample succeeds, and then the dependency fails. The job stops with at most 200 of 1,000 letters dead again. The bug and
-    the dependency each page once."""
+    the dependency each warn once."""
     drill.configure(objectives=NO_DEAD_LETTERS)
     ledger, letters, sample = drill.ledger, dead_letters(drill, 1000), set()
     drill.expect_page(1)
@@ -263,7 +263,7 @@ def relapse(drill):
 
 def partial_fix(drill):
     """After the fix, 2% of the letters and a run of 20 early ones are still bad, and the consumer restarts. The others are processed
-    unattended, and the bug pages once."""
+    unattended, and the bug warns once."""
     letters = dead_letters(drill, 1000)
     bad = set(sorted(letters)[25::50] + sorted(letters)[30:50])
     drill.stop_consumer()
@@ -277,7 +277,7 @@ def partial_fix(drill):
 
 def unrelated_release(drill):
     """A redrive waits for the fix, and another release comes first. That one gets only samples, and the fixed one gets the rest. The
-    bug pages once."""
+    bug warns once."""
     ledger, letters = drill.ledger, dead_letters(drill, 200)
 
     def sampled(*versions):
@@ -294,7 +294,7 @@ def unrelated_release(drill):
 
 
 def ordering(drill):
-    """An event of an entity dies, and later ones follow. It pages once. After the redrive, the entity's events were applied in order."""
+    """An event of an entity dies, and later ones follow. It warns once. After the redrive, the entity's events were applied in order."""
     ledger, events = drill.ledger, drill.create(6)
 
     def publishing(order, _version):
@@ -342,7 +342,7 @@ def expect_expiry(drill, queue, target, total):
 
 def silent_loss(drill):
     """The retention of the queue ends, then that of its DLQ, and later the DLQ is missing. Nothing disappears unannounced, and the bug
-    pages once."""
+    warns once."""
     target = drill.adapter.dead_letter_queue
     if not target:
         target = "orders.dead"
@@ -402,7 +402,7 @@ def expect_all_survive(drill):
 
 def frequent_bug(drill):
     """A bug fails a fifth of the messages, and each has ten attempts. The others keep their rate, the bad ones end as dead letters,
-    and it pages once."""
+    and it warns once."""
     bad = set()
     drill.adapter.allow_attempts(10)
     drill.configure(protect=True)
@@ -421,7 +421,7 @@ def frequent_bug(drill):
 
 
 def bad_worker(drill):
-    """One of six workers fails everything. No message dies, the others keep working, and Nixie pages once and names that worker."""
+    """One of six workers fails everything. No message dies, the others keep working, and Nixie warns once and names that worker."""
     def expect_named(source, text):
         drill.expect("names-worker", drill.is_broken_worker_named(text), f"{source}: {text}")
 
@@ -442,7 +442,7 @@ def bad_worker(drill):
 
 
 def bad_tenant(drill):
-    """All messages of one tenant's key fail for a while. It pages once, the other tenants keep their rate, and that tenant's messages
+    """All messages of one tenant's key fail for a while. It warns once, the other tenants keep their rate, and that tenant's messages
     succeed afterwards."""
     def send(tenant):
         ids = drill.create(3, tenant=tenant)
@@ -487,7 +487,7 @@ def end_outage(drill, affected):
 
 def partial_outage(drill):
     """A dependency that four of five jobs need is down for longer than the retries last. At most 1% of them die, the other jobs keep
-    their rate, and the rest follows unattended. It pages once."""
+    their rate, and the rest follows unattended. It warns once."""
     def needs_dependency(order_id):
         return int(order_id.removeprefix("order-")) % 5 != 0
 
@@ -503,7 +503,7 @@ def partial_outage(drill):
 
 
 def second_outage(drill):
-    """An outage ends, and another begins five minutes later, with and without `protect`. Each pages once within two minutes, and its
+    """An outage ends, and another begins five minutes later, with and without `protect`. Each warns once within two minutes, and its
     recovery is reported."""
     ledger = drill.ledger
 
@@ -531,7 +531,7 @@ def second_outage(drill):
 
 def delivery_limit(drill):
     """An outage is followed by a bug, and the protocol's own limit allows three deliveries. No message runs more than three times, at
-    most 1% of the healthy ones die, and the bad ones end as dead letters. The outage and the bug each page once."""
+    most 1% of the healthy ones die, and the bad ones end as dead letters. The outage and the bug each warn once."""
     ledger, affected, bad = drill.ledger, set(), set()
     drill.adapter.allow_three_deliveries()
     drill.configure(protect=True)

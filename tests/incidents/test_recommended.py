@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from incidents.cells import adapter_class
+from incidents.cells import PAGES, adapter_class
 from incidents.drill import Drill
 from incidents.fleet import NamedFleetDrill
 from incidents.scenarios import INCIDENTS, bad_worker, outage, stage_outage
@@ -13,8 +13,6 @@ from lib import server, webhooks
 
 ATTEMPTS = 8  # default.max_retries
 CAUSE_ALERTS = "new_group", "regressed"
-# What the pager gets in each incident. In the first, the queue allows no dead letter. In the fourth, the second bug joins the first page.
-PAGES = {1: 1, 2: 0, 3: 0, 4: 1, 5: 1, 11: 1, 12: 0, 13: 0}
 # A run of bad messages looks like an outage, so `protect` holds it for an hour.
 SHORT_TIMES = {5: {"outage_seconds": 5}}
 
