@@ -209,6 +209,7 @@ program = executable('nixie', 'src/app/main.c',
 
 subdir('man')
 install_subdir('docs', install_dir: get_option('datadir') / 'doc/nixie', strip_directory: true)
+install_data('CHANGELOG.md', install_dir: get_option('datadir') / 'doc/nixie')
 alias_target('installed', program, man_pages)
 
 # -- tests and benchmarks -----------------------------------------------------------------------------------

@@ -1,6 +1,5 @@
 """MkDocs hooks that turn the manual, which is written for a Git host, into a site. With --strict, a warning fails the build."""
 import html.parser
-import json
 import logging
 import os
 import pathlib
@@ -8,7 +7,10 @@ import re
 import urllib.parse
 from typing import Any
 
+from mkdocs.structure.files import File
+
 log = logging.getLogger("mkdocs.hooks")
+CHANGELOG = "CHANGELOG.md"  # in the root of the repository, and beside the index on the site
 
 
 def read_index(config: Any) -> dict[str, list[tuple[str, str]]]:
@@ -22,22 +24,29 @@ def github_anchor(heading: str, separator: str) -> str:
 
 
 def on_config(config: Any) -> None:
-    sections = [{name: [{title: path} for title, path in pages]} for name, pages in read_index(config).items()]
+    sections = [{name: [{title: path.removeprefix("../")} for title, path in pages]} for name, pages in read_index(config).items()]
     config["nav"] = [{"Contents": "README.md"}, *sections]
     config["mdx_configs"]["toc"]["slugify"] = github_anchor
 
 
+def on_files(files: Any, config: Any) -> None:
+    files.append(File(CHANGELOG, os.path.dirname(config["docs_dir"]), config["site_dir"], config["use_directory_urls"]))
+
+
 def on_page_markdown(markdown: str, page: Any, config: Any, files: Any) -> str:
-    """Replaces each link to a file outside the manual with that file's path."""
+    """Adapts the links between the manual and the changelog, and replaces each link to another file outside the manual with its path."""
     docs = pathlib.Path(config["docs_dir"])
 
     def replace(link: re.Match[str]) -> str:
         target = pathlib.Path(os.path.normpath(pathlib.Path(page.file.abs_src_path).parent / link[2]))
-        if docs in target.parents or not target.exists():
+        if not target.exists():
             return link[0]
+        on_site = docs / CHANGELOG if target == docs.parent / CHANGELOG else target
+        if docs in on_site.parents:
+            return f"[{link[1]}]({os.path.relpath(on_site, (docs / page.file.src_path).parent)}{link[3]})"
         return f"{link[1]} (`{os.path.relpath(target, docs.parent)}`)"
 
-    return re.sub(r"\[([^\[\]]+)\]\((\.\./[^)#\s]+)[^)\s]*\)", replace, markdown)
+    return re.sub(r"\[([^\[\]]+)\]\(((?:\.\.|docs)/[^)#\s]+)([^)\s]*)\)", replace, markdown)
 
 
 class Page(html.parser.HTMLParser):
@@ -72,16 +81,5 @@ def check_links(site: pathlib.Path) -> None:
                 log.warning("%s has a broken link: %s", os.path.relpath(path, site), link)
 
 
-def limit_search(site: pathlib.Path, config: Any) -> None:
-    """Keeps only the pages of the index searchable, so that a search finds no redirect page."""
-    listed = {path.removesuffix(".md") + ".html" for pages in read_index(config).values() for _, path in pages}
-    file = site / "search/search_index.json"
-    index = json.loads(file.read_text())
-    index["docs"] = [entry for entry in index["docs"] if entry["location"].partition("#")[0] in listed]
-    file.write_text(json.dumps(index))
-
-
 def on_post_build(config: Any) -> None:
-    site = pathlib.Path(config["site_dir"])
-    limit_search(site, config)
-    check_links(site)
+    check_links(pathlib.Path(config["site_dir"]))

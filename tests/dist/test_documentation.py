@@ -14,6 +14,7 @@ def assert_links_resolve(manual):
     links = [(page, path) for page in manual.rglob("*.md")
              for path in re.findall(r"\]\((?!\w+:)([^)#\s]+)", re.sub(r"(?s)```.*?```|`[^`\n]*`", "", page.read_text()))]
     assert (manual / "README.md", "guides/tutorial.md") in links
+    assert {(manual / "README.md", "CHANGELOG.md"), (manual / "CHANGELOG.md", "operations/upgrading.md")} <= set(links)
     assert [f"{page.name}: {path}" for page, path in links if not (page.parent / path).exists()] == []
     assert "`src/README.md` in the source tree" in (manual / "README.md").read_text()
 

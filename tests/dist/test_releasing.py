@@ -31,5 +31,5 @@ def test_one_command_sets_the_version_everywhere(copy):
     assert status_of(copy, "12.34.5") == status_of(copy, "--check", "12.34.5") == 0
     assert output(copy / "scripts/version") == output("dpkg-parsechangelog", "--show-field=Version", cwd=copy) == "12.34.5\n"
     third_party_locks = [":!examples/*/package-lock.json", ":!bench/*/package-lock.json"]  # their versions can equal Nixie's by chance
-    unchanged = output("git", "grep", "-lIwF", VERSION, "--", ":!tests", *third_party_locks, cwd=copy)
+    unchanged = output("git", "grep", "-lIwF", VERSION, "--", ":!tests", ":!CHANGELOG.md", *third_party_locks, cwd=copy)
     assert unchanged == "debian/changelog\n"

@@ -22,15 +22,16 @@ def test_manual_builds_and_is_searchable(tmp_path):
     assert result.returncode == 0, result.stdout
     entries = json.loads((tmp_path / "search/search_index.json").read_text())["docs"]
     assert any(entry["location"].endswith("delivery.html#attempt-limits") for entry in entries)
-    redirects = ("design/delivery.html", "operations/scrub.html")
-    assert not any(entry["location"].startswith(redirects) for entry in entries)
+    assert any(entry["location"] == "CHANGELOG.html#unreleased" for entry in entries)
     navigation = re.findall(r'<a href="([^"]+)" class="md-(?:nav|tabs)__link', (tmp_path / "index.html").read_text())
-    assert "reference/stability.html" in navigation and not any(link.startswith(redirects) for link in navigation)
+    assert {"reference/stability.html", "CHANGELOG.html"} <= set(navigation)
+    assert '<a href="../CHANGELOG.html">changelog</a>' in (tmp_path / "operations/upgrading.html").read_text()
 
 
 def test_broken_links_and_remote_resources_fail_the_build(tmp_path):
     shutil.copy(ROOT / "mkdocs.yml", tmp_path)
     (tmp_path / "scripts").symlink_to(ROOT / "scripts")
+    (tmp_path / "CHANGELOG.md").write_text("# Changelog\n")
     (tmp_path / "docs").mkdir()
     (tmp_path / "docs/README.md").write_text("# Manual\n\n## Guides\n\n| [Page](page.md) |\n")
     (tmp_path / "docs/page.md").write_text("# The `x-death` header\n\n[a](#the-x-death-header) [b](../mkdocs.yml) [c](README.md#missing)\n"

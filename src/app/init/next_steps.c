@@ -111,7 +111,7 @@ void next_steps_print_existing(const struct setup *s, const char *program, struc
         puts("No recommended line is missing.");
     } else {
         printf(
-            "Add these recommended lines:\n%.*s\nFor existing queues, first read docs/operations/upgrading.md#adopt-the-recommended-settings.\n"
+            "Add these recommended lines:\n%.*s\nFor existing queues, first read docs/operations/installation.md#existing-servers.\n"
             "Then check the file, and restart the server:\n\n",
             (int)missing.n, (const char *)missing.p);
         COMMAND("% serve --config % --check", program, s->config);
