@@ -1,5 +1,5 @@
-/* The incidents in which a queue misses its objectives (src/health/README.md#incidents). They depend on the declared objectives and on
- * the outcomes of its messages, and on no inferred rule. Pure functions; one owner.
+/* The incidents in which a queue misses its objectives (src/health/README.md#incidents). They follow from the declared objectives, the
+ * outcomes of its messages and the built-in rules for surges and outages, and not from its health verdict. Pure functions; one owner.
  *
  * An incident is *active* while further harm of its kind and error belongs to it. It can stay open for much longer.
  *

@@ -6,6 +6,7 @@ from itertools import pairwise
 
 import pytest
 
+from lib import on_call
 from lib.client import Client
 from lib.error_queues import Lot, shop  # noqa: F401
 from lib.jobs import Jobs, bury, finish
@@ -118,16 +119,19 @@ def test_time_to_finish(start):
     assert "from 12:00 and 12:04 stall the queue at 12:10" in prose(ALERTS)
 
 
-def test_share_of_dead_letters(start):
-    queue, pages = OnCall(start, objectives={"dead_share": 0.02}), []
+@pytest.mark.parametrize(("kind", "sentence"), [
+    ("objective", "the page after minute {alert}, and the recovery after minute {recovery}"),
+    ("unhealthy", "The chat hears of the recovery after minute {recovery}"),
+])
+def test_share_of_dead_letters(start, kind, sentence):
+    queue, pages = OnCall(start, objectives={"dead_share": 0.02}, alerts=[{**on_call.ALERTS[0], "kind": kind}]), []
     for _, finished, died, _, excess, state in table(ALERTS, "Minute"):
         queue.process([DIE] * int(died) + [SUCCEED] * (int(finished) - int(died)))
         assert (queue.wait(MINUTE), queue.figures()["excess"]) == (state, int(excess))
         pages.append(len(queue.pages()))
     queue.wait(MINUTE)
     pages.append(len(queue.pages()))
-    text = f"the alert after minute {pages.index(1) + 1}, and the recovery after minute {pages.index(2) + 1}"
-    assert text in prose(ALERTS)
+    assert sentence.format(alert=pages.index(1) + 1, recovery=pages.index(2) + 1) in prose(ALERTS)
 
 
 @pytest.mark.parametrize("row", table("guides/redrive.md", "Succeeded"))
@@ -179,7 +183,6 @@ def test_redrive_waits_for_a_republished_retry(shop):  # noqa: F811
 
 
 def test_rollback_to_a_copy(start, tmp_path):
-    """tests/release/test_rollback.py runs the page's commands with the released programs."""
     server = start(data=tmp_path / "current", test_clock=False)
     Client(server).queue("welcome").batch([{"payload": "old"}] * 100)
     server.stop()
@@ -188,7 +191,7 @@ def test_rollback_to_a_copy(start, tmp_path):
     finish(queue)
     queue.batch([{"payload": "new"}] * 50)
     finish(queue, "fail", 3, permanent=True)
-    run("export", "welcome", "--release", "0.10", "--to", tmp_path / "letters", env=server_env(server)).check_returncode()
+    run("export", "welcome", "--to", tmp_path / "letters", env=server_env(server)).check_returncode()
 
     restored = start(data=tmp_path / "before", test_clock=False)
     run("import", tmp_path / "letters", "--yes", env=server_env(restored)).check_returncode()

@@ -60,7 +60,7 @@ static void warn(const struct cli *cli) {
     for (size_t i = 0; i < sample.count; i++)
         masked += member_is_true(sample.letters[i].exported, "masked");
     cli_error(cli, "warning: the handler's side effects are real, and clients other than Nixie's "
-                   "own, or from 0.6 or earlier, reach the real broker if they have its address");
+                   "own reach the real broker if they have its address");
     if (masked > 0)
         cli_error(cli, "warning: the handler gets placeholders for masked values in %zu letter%s",
                   masked, masked == 1 ? "" : "s");
@@ -274,7 +274,7 @@ const struct command try_command = {
         "that the worker creates. If one of them fails, no letter counts as fixed.\n"
         "\n"
         "Nixie's libraries, their hooks and this command then reach only the temporary server, whatever address\n"
-        "they are given. Other clients, and the libraries of release 0.6 or older, can still reach the real broker.\n"
+        "they are given. Other clients can still reach the real broker.\n"
         "They must take their address from NIXIE_SERVER, AMQP_URL, CELERY_BROKER_URL, AWS_ENDPOINT_URL_SQS,\n"
         "PUBSUB_EMULATOR_HOST or SERVICEBUS_CONNECTION_STRING.\n",
     .examples = "  nixie try emails error:KeyError -- python3 worker.py\n"

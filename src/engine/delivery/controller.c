@@ -79,7 +79,7 @@ void controller_note_delivery(struct engine *e, const struct slot *s,
     if (q->effective.is_push)
         pushback_note_delivery(q, s);
     struct tracked_delivery *d = delivery_begin(&e->st, s);
-    /* Reading the key adds 6% to a cycle, and a success matters only for a key that has failed. */
+    /* The key costs a read of the log, and a success matters only for a key that has failed. */
     if (!d->is_known && d->key == 0 &&
         (q->effective.base.breaker.is_on ||
          (r->is_protected && protection_has_keys(protection_of(q)))))
