@@ -21,10 +21,10 @@ SHOP_CAUSE = ("PaymentTimeout", "no answer for order bad", "charge (shop.py)")
 AWS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_DEFAULT_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
 
 
-def install(folder):
+def install(folder, distribution=ROOT / "clients/python"):
     """Builds the wheel from a copy, installs it and returns the folder for PYTHONPATH. Nothing is downloaded."""
     source, site = folder / "source", folder / "site-packages"
-    shutil.copytree(ROOT / "clients/python", source, ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))
+    shutil.copytree(distribution, source, ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))
 
     def pip(*arguments):
         done = subprocess.run([sys.executable, "-m", "pip", *arguments, "--no-index", "--no-cache-dir"], env=environment(),
