@@ -22,8 +22,8 @@ class ClockedNode(Node):
 
 
 class ClockedCluster:
-    def __init__(self, broker: Kafka, directory: Path) -> None:
-        self.topic, self.directory = uuid.uuid4().hex, directory
+    def __init__(self, broker: Kafka, directory: Path, existing_topic: str = "") -> None:
+        self.topic, self.directory, self.needs_topic = existing_topic or uuid.uuid4().hex, directory, not existing_topic
         self.cluster = Cluster(directory, broker, self.topic, nodes=0)
         self.nodes: dict[str, ClockedNode] = {}
         self.pager, self.chat = Endpoint(202), Endpoint(200)
@@ -31,7 +31,8 @@ class ClockedCluster:
         self.seconds = 0
 
     def __enter__(self) -> Self:
-        self.cluster.init("--segment-bytes", "4M")
+        if self.needs_topic:
+            self.cluster.init("--segment-bytes", "4M")
         self.pager.__enter__()
         self.chat.__enter__()
         return self

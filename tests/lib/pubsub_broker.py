@@ -33,11 +33,14 @@ def data_of(message):
 class PubSubBroker:
     """A new project whose subscription `work` dead-letters to `dlq`. Each has a topic of the same name."""
 
-    def __init__(self, server):
-        self.server, self.project = server, f"project-{next(projects)}"
+    def __init__(self, server, existing=None):
+        """`existing` names such a project that the server already has."""
+        self.server, self.project = server, existing or f"project-{next(projects)}"
         self.url, self.secrets, self.options = f"pubsub://{self.project}", {}, {"endpoint": f"http://127.0.0.1:{server.port}"}
-        self.dlq = self.declare("work-dlq")
-        self.work = self.declare("work", deadLetterPolicy=self.policy(self.dlq), ackDeadlineSeconds=600)
+        self.dlq, self.work = "work-dlq", "work"
+        if not existing:
+            self.declare(self.dlq)
+            self.declare(self.work, deadLetterPolicy=self.policy(self.dlq), ackDeadlineSeconds=600)
 
     def path(self, name):
         return f"projects/{self.project}/{name}"

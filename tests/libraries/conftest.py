@@ -26,7 +26,7 @@ def library_of(item):
 
 
 def pytest_itemcollected(item):
-    """Marks the tests here instead of in their sources, so that the released tests get the mark too."""
+    """Marks each test with the library of its folder or its parameters."""
     if item.path.parent.name != "opentelemetry":  # those workers use no library
         item.add_marker(pytest.mark.library(library_of(item)))
 

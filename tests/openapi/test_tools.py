@@ -50,10 +50,3 @@ def test_a_generated_client_does_a_whole_cycle(run, live, tmp_path):
     run("openapi-typescript", f"{url}/openapi.json", "--output", "nixie.ts")
     run("tsc", *STRICT, "cycle.ts")
     assert run("node", "cycle.js", url) == "done\n"
-
-
-def test_the_released_types_are_unchanged(run, live, tmp_path):
-    for name in ("package.json", "released.ts"):
-        shutil.copy(HERE / name, tmp_path)
-    run("openapi-typescript", f"http://{live.host}:{live.port}/openapi.json", "--output", "nixie.ts")
-    run("tsc", *STRICT, "--noEmit", "released.ts")

@@ -1,15 +1,12 @@
-"""Opens a release's data directory with and without its checkpoint."""
+"""Opens a release's data directory from its checkpoint, from its whole log, or after a compaction."""
 import contextlib
-import shutil
 
-import pytest
-
+from lib.client import Client
 from lib.observe import eventually
 from lib.server import Server, run
+from lib.storage import compact_past
 
 SMALL_SEGMENTS = ("--segment-bytes", "256K", "--payload-max", "20000")
-
-either_start = pytest.mark.parametrize("uses_checkpoint", [True, False], ids=["checkpoint", "whole log"])
 
 
 def write_checkpoint(server, client):
@@ -23,10 +20,20 @@ def write_checkpoint(server, client):
     eventually((server.data / "checkpoint").exists, 120)
 
 
-def upgraded(old, folder, uses_checkpoint):
-    """Yields the current program, running on a copy of a stopped server's data with the same settings."""
-    data = shutil.copytree(old.data, folder / "data")
-    return checked_server(data, uses_checkpoint, *old.flags, amqp=old.amqp, test_clock=old.test_clock)
+def compact_all(server, now):
+    """Makes a server with a `payload-max` of 64K rewrite every segment that it has."""
+    with contextlib.closing(Client(server, now=now)) as client:
+        compact_past(server, client.get("/backup").json["last_segment"])
+        assert client.delete("/queues/churn").status in (200, 204)
+
+
+def compact(data, now, *flags):
+    """Leaves a data directory with no segment of the release."""
+    released = set(data.glob("segment-*"))
+    with Server(data, "--segment-bytes", "256K", "--payload-max", "64K", "--outbound", "off", *flags) as server:
+        compact_all(server, now)
+        eventually(lambda: released.isdisjoint(data.glob("segment-*")))
+        server.kill()
 
 
 @contextlib.contextmanager

@@ -1,40 +1,36 @@
-"""Runs the cluster nodes of a release, and reads their state."""
-import subprocess
-import uuid
+"""Runs the cluster nodes of any release, and reads their state.
 
-import pytest
+The archives stored/cluster/COMMIT.tar.xz have a cluster of each of the KINDS:
 
-from lib.client import at
+    KIND/          the directory of its node, after a crash
+    KIND topic/    its topic
+    answers.json   the result of `state`, and its argument
+"""
 from lib.cluster import wait_until
-from lib.kafka_admin import Topic
 
 from .storage import Plain, picture
+from .stored_data import NOW, queue_answers
+
+KINDS = ["whole", "trimmed"]
 
 
-@pytest.fixture
-def program(release):
-    return release / "build/nixie"
+def url(broker, topic):
+    return f"kafka://{broker.bootstrap}/{topic}"
 
 
-@pytest.fixture
-def topic(program, broker):  # noqa: F811
-    topic = Topic(broker, uuid.uuid4().hex)
-    topic.url = f"kafka://{broker.bootstrap}/{topic.name}"
-    subprocess.run([program, "cluster", "init", topic.url, "--segment-bytes", "4M"], check=True)
-    return topic
-
-
-def flags(topic, name):
-    return "--cluster", topic.url, "--node", name
+def flags(broker, topic, node):
+    return "--cluster", url(broker, topic), "--node", node
 
 
 def wait_until_leading(server):
     wait_until(lambda: "leads, epoch" in server.stderr(), "the node leads")
 
 
-def snapshot(server):
-    result = picture(Plain(server, now=at(120)))
+def state(commit, server, kind, project):
+    """A trimmed cluster has the release's whole workload, and the other only its part over HTTP and AMQP."""
+    result = queue_answers(commit, server, project) if kind == "trimmed" else picture(Plain(server, now=NOW))
     for queue in result["queues"].values():
         queue.pop("no_worker_since", None)  # measured from the start of the server
         queue.pop("health", None)  # its evidence is not stored
+        queue.get("objectives", {}).pop("dead_share_last_hour", None)  # from the node's history file, which the topic lacks
     return result

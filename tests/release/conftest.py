@@ -1,28 +1,23 @@
-"""Released programs, built from the project's history by scripts/released."""
+"""The releases, their programs, which scripts/released builds from the project's history, and servers on their data."""
+import contextlib
 import pathlib
 import re
 import subprocess
 
 import pytest
 
+from lib.kafka_client import single_broker
 from lib.server import ROOT, Server
+
+from .archives import unpack
+from .checkpoints import compact
+from .special_data import FLAGS
+from .storage import Plain
 
 FORMATS = re.findall(r"^\| \d+ \| `([0-9a-f]+)` \|.*\| (\S+) \|$", (ROOT / "src/log/FORMAT.md").read_text(), re.MULTILINE)
 VERSIONS = dict(FORMATS)  # release numbers by commit
 RELEASES = list(VERSIONS)
-FIRST_LIBRARIES = {"python": "22a81d51", "typescript": "22a81d51", "go": "21e1b961", "java": "21e1b961"}  # the release that added each
-
-
-def pytest_itemcollected(item):
-    """Tests that need the program of a release before the last two belong to the layer old_releases.
-
-    A test uses today's library of its parameter `language`, or of its file's name, as in test_python_*.py. Others need the mark `library`.
-    """
-    parameters = item.callspec.params if hasattr(item, "callspec") else {}
-    if parameters.get("release") in RELEASES[:-2]:
-        item.add_marker("old_release")
-    if (language := parameters.get("language") or item.path.stem.split("_")[1]) in FIRST_LIBRARIES:
-        item.add_marker(pytest.mark.library(language))
+PREVIOUS = RELEASES[-1]  # the only release whose programs must keep working, and that tests build
 
 
 def releases_since(commit):
@@ -42,7 +37,7 @@ class Released(Server):
 
 def build(commit, *options):
     """Returns the tree of a release; its program is build/nixie."""
-    done = subprocess.run([ROOT / "scripts/released", *options, commit], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    done = subprocess.run([ROOT / "scripts/released", *options, commit], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     return pathlib.Path(done.stdout.strip())
 
@@ -52,6 +47,22 @@ def sources(commit):
     return build(commit, "--sources")
 
 
-@pytest.fixture(scope="session", params=RELEASES)
-def release(request):
-    return build(request.param)
+@pytest.fixture(scope="session")
+def broker(tmp_path_factory):
+    with single_broker(tmp_path_factory.mktemp("broker")) as kafka:
+        yield kafka
+
+
+@pytest.fixture(params=["as stored", "compacted"])
+def stored(request, tmp_path):
+    """stored(name) starts today's server on that archive of stored/special/, and returns a client and the answers."""
+    with contextlib.ExitStack() as stack:
+        def open_archive(name):
+            answers = unpack(f"special/{name}", tmp_path)
+            if request.param == "compacted":
+                compact(tmp_path / "data", answers["now"])
+            server = stack.enter_context(Server(tmp_path / "data", *FLAGS))
+            client = stack.enter_context(contextlib.closing(Plain(server, now=answers["now"])))
+            client.ask("GET", "/queues")  # sets the clock
+            return client, answers
+        yield open_archive

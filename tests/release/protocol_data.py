@@ -2,13 +2,11 @@
 from proton import int32, symbol, timestamp
 
 from lib.atom import Atom, sql_filter
-from lib.client import at
 from lib.servicebus import Connection, message
 from lib.servicebus_operations import SESSION_FILTER, T0_MS, Management, sequence
 
 from .storage import Plain, picture
 
-NOW = at(10)
 ENTITIES = ["invoices", "carts", "news", "news/subscriptions/large", "news/subscriptions/large/rules/over"]
 PEEKED = ["invoices", "invoices/$DeadLetterQueue", "news/subscriptions/large"]
 
@@ -61,7 +59,7 @@ def fill_over_servicebus(server):
     return sequence(deferred)
 
 
-def snapshot(server, project, now=NOW):
+def snapshot(server, project, now):
     """What the server reports in each of its protocols."""
     client, atom = Plain(server, now=now), Atom(server)
     result = picture(client) | {"tokens": client.ask("GET", "/tokens")}

@@ -9,6 +9,7 @@ import pika
 from lib.client import Client, Reply, at
 
 ERROR = {"error": "no answer from 10.0.0.7 within 5000 ms", "error_class": "Timeout", "detail": "Traceback:\n  File \"a.py\", line 3"}
+AUDIT = "/audit?limit=1000"
 
 
 class Plain(Client):
@@ -95,7 +96,7 @@ def picture(c):
     """All that a release tells of what it holds."""
     queues = c.ask("GET", "/queues?limit=1000")["queues"]
     told = {"queues": {q["queue"]: q for q in queues}}
-    for path in ("/dead?limit=1000&attempts=yes", "/groups?all=yes&limit=1000", "/redrives", "/discards", "/audit?limit=1000", "/policies",
+    for path in ("/dead?limit=1000&attempts=yes", "/groups?all=yes&limit=1000", "/redrives", "/discards", AUDIT, "/policies",
                  "/vhosts", "/definitions"):
         told[path] = c.ask("GET", path)
     for name in told["queues"]:
@@ -117,7 +118,7 @@ def reworded(old, where):
 
 
 def counts_for_source(name, old, new):
-    """Members that changed because moved dead letters now belong to their source queue (test_letter_sources.py)."""
+    """Members that changed because moved dead letters now belong to their source queue (test_dlq_upgrade.py)."""
     if name == "queue":
         return "stored_in" not in old and new.get("stored_in") == old[name]
     return (name in ("groups", "oldest_death") and "dead_letters" in new.keys() - old.keys()
@@ -132,6 +133,8 @@ def differences(old, new, where=""):
                 continue
             if name not in new:
                 yield f"{where}.{name}: gone, was {value!r}"
+            elif name == AUDIT:  # a compaction's traffic, a restore and a start may append entries
+                yield from differences(value["entries"], new[name]["entries"][:len(value["entries"])], f"{where}.{name}")
             else:
                 yield from differences(value, new[name], f"{where}.{name}")
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):

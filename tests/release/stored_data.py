@@ -1,4 +1,4 @@
-"""The archives in stored/: data that each release wrote, and the answers that it gave about that data.
+"""The archives stored/COMMIT.tar.xz: data that each release wrote, and the answers that it gave about that data.
 
     data/          a data directory after a crash, with the history file from 0.2 on and a checkpoint from 0.3 on
     backup/        from 0.2 on, a backup of it
@@ -7,26 +7,38 @@
     defaults/      from 0.10 on, that of a server with the defaults of `nixie init`
     answers.json   the results of the functions below, and their arguments
 """
+import pytest
+
 from lib.client import at, encode
-from lib.server import ROOT
 from lib.source_client import SourceClient
 from lib.sqs import Raw
 
 from . import protocol_data, source_data, sqs_data
-from .checkpoints import SMALL_SEGMENTS
-from .conftest import releases_since
+from .checkpoints import SMALL_SEGMENTS, checked_server, compact
+from .conftest import VERSIONS, releases_since
 from .storage import Plain, picture
 
 SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_6 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51", "2b1f3a20", "21e1b961"])
 SINCE_0_7, SINCE_0_8, SINCE_0_9, SINCE_0_10 = map(releases_since, ["0160b8b8", "fc12afc5", "651b0673", "1c7c6cb1"])
+SINCE_0_11 = releases_since("c09350311")
 NOW = at(120)
 UIDS = ["with-result", "without-result", "dead", "cancelled", "waiting"]
 # The data names a webhook and a broker, which must not be contacted.
 OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")
 
 
-def archive(commit):
-    return ROOT / f"tests/release/stored/{commit}.tar.xz"
+def starts(commits):
+    """Runs a test for each of the releases, and each way to open its data."""
+    cases = [(commit, start_from) for commit in commits for start_from in ("log", "checkpoint", "compacted log")
+             if commit in SINCE_0_3 or start_from != "checkpoint"]
+    return pytest.mark.parametrize(("commit", "start_from"), cases, ids=[f"{VERSIONS[commit]}-{start}" for commit, start in cases])
+
+
+def opened(data, start_from="log", *flags, now=NOW):
+    """Returns today's server as a context manager. A compaction happens at the time `now`."""
+    if start_from == "compacted log":
+        compact(data, now, *flags)
+    return checked_server(data, start_from == "checkpoint", *OFFLINE, *flags, amqp="127.0.0.1:0")
 
 
 def queue_answers(commit, server, project):

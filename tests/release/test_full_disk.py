@@ -1,29 +1,23 @@
-"""A data directory in which a released server has used up its reserve can be emptied without more space."""
+"""A data directory in which release 0.2 has used up its reserve can be emptied without more space."""
+import shutil
+
 import pytest
 
-from lib.full_disk import TRACE, Backlog, eventually
+from lib.full_disk import Backlog, eventually
 from lib.server import Server
 
-from .conftest import Released
+from .archives import unpack
+from .special_data import FULL_DISK
 
 
-@pytest.mark.parametrize("release", ["5a42c74"], indirect=True)
 @pytest.mark.parametrize("remedy", ["consume", "delete"])
-@pytest.mark.parametrize("bound", ["setting", "file system"])
-def test_an_exhausted_reserve_is_restored(release, mount_disk, tmp_path, bound, remedy):
-    data = (tmp_path if bound == "setting" else mount_disk(8)) / "data"
-    flags = ["--segment-bytes", "1M", "--payload-max", "64K", "--data-max-bytes", "8M" if bound == "setting" else "0"]
-    options = {"test_clock": False, "log": tmp_path / "log"}
-    with Released(release / "build/nixie", data, *flags, **options) as old:
-        backlog = Backlog(old)
-        accepted = backlog.fill()
-        while backlog.work("fail", count=20, lease_seconds=1, detail=TRACE, retry_after_seconds=2):
-            pass
-        while backlog.call("POST", "/claim", {"count": 20, "lease_seconds": 1}):
-            pass
-    with Server(data, *flags, **options) as new:
-        backlog = Backlog(new)
-        assert backlog.count("pending", "processing") == accepted
+@pytest.mark.parametrize("bound", FULL_DISK)
+def test_an_exhausted_reserve_is_restored(mount_disk, tmp_path, bound, remedy):
+    accepted = unpack("special/exhausted_reserve", tmp_path, bound)[bound]
+    data = shutil.copytree(tmp_path / bound, (tmp_path if bound == "setting" else mount_disk(8)) / "data")
+    with Server(data, *FULL_DISK[bound], test_clock=False, log=tmp_path / "log") as server:
+        backlog = Backlog(server)
+        assert backlog.count("pending", "processing") == accepted and backlog.call("POST", "/messages", {"payload": "x"}) is None
         if remedy == "consume":
             backlog.drain()
         else:

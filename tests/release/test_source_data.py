@@ -1,36 +1,31 @@
-"""A release's source continues with the current program: its definition and positions, and a redrive in every stage."""
-import pytest
-
-from lib.client import Client
-from lib.kafka_client import shared_broker
+"""A release's source continues with the current program: its definition and positions, and a redrive in every stage. Needs Kafka."""
+from lib.kafka_client import KafkaClient
+from lib.server import Server
 from lib.source_client import SourceClient, wait_for
 
-from .checkpoints import SMALL_SEGMENTS, either_start, upgraded, write_checkpoint
-from .conftest import Released, releases_since
-from .source_data import STATUSES, expected_today, failed, fill, snapshot
-from .storage import differences
-
-pytestmark = [pytest.mark.parametrize("release", releases_since("d9e4408e"), indirect=True), either_start]
-
-
-@pytest.fixture(scope="module")
-def kafka():
-    with shared_broker() as client:
-        yield client
+from .archives import unpack
+from .checkpoints import SMALL_SEGMENTS
+from .source_data import STATUSES, failed
+from .storage import Plain
+from .stored_data import SINCE_0_3, opened, starts
+from .topics import load_topic
 
 
-def test_a_source_and_its_redrives_continue(release, kafka, tmp_path, uses_checkpoint):
-    topic, dlt = kafka.create_topic(), kafka.create_topic()
-    with Released(release / "build/nixie", tmp_path / "old", *SMALL_SEGMENTS, test_clock=False) as old:
-        source = SourceClient(old, url=kafka.url, dead=[dlt], allow=[topic], options={"refresh-ms": "500"})
-        ids, job = fill(source, kafka, topic, dlt)
-        write_checkpoint(old, Client(old))
-        expected = snapshot(source, ids)
-        old.kill()
-    assert [m["status"] for m in expected["messages"]] == STATUSES
+@starts(SINCE_0_3)
+def test_a_source_and_its_redrives_continue(commit, start_from, broker, tmp_path):
+    answers, kafka = unpack(f"source/{commit}", tmp_path), KafkaClient(broker.bootstrap)
+    definition, ids, now = answers["source"]["definition"], answers["source arguments"]["ids"], answers["source arguments"]["now"]
+    [topic], [dlt] = definition["allow"], definition["dead"]
+    for name in topic, dlt:
+        if name in kafka.topics():
+            kafka.delete_topic(name)
+        load_topic(broker, tmp_path / name, name)
+    with opened(tmp_path / "source", start_from, now=now) as server:
+        source = SourceClient(server, url=kafka.url, dead=[dlt], allow=[topic], options={"refresh-ms": "500"})
+        source.add("?probe=false", observe_seconds=3600)  # the broker has another port than it had then
 
-    with upgraded(old, tmp_path, uses_checkpoint) as source.server:
-        assert list(differences(expected_today(release.name, expected), snapshot(source, ids))) == []
+    with Server(server.data, *SMALL_SEGMENTS) as source.server:
+        Plain(source.server, now=now).ask("GET", "/queues")  # sets the clock
         sent, = [record for record in kafka.records(topic) if record.value() == b"order 1"]
         mark = [header for header in sent.headers() if header[0] == "nixie-redrive"]
         kafka.produce(dlt, [failed(topic, 1, mark), failed(topic, 100)])
@@ -40,7 +35,7 @@ def test_a_source_and_its_redrives_continue(release, kafka, tmp_path, uses_check
         assert (again["id"], again["redrive_count"], untouched["id"], new["payload"]) == (ids[1], 1, ids[5], "order 100")
         assert source.status()["collected"] == 2, "reading continues from the stored position"
         wait_for(lambda: source.status()["sent"] == 2)
-        assert source.call("GET", f"/redrives/{job}")["sent"] == 2
+        assert source.call("GET", f"/redrives/{answers['sending job']}")["sent"] == 2
         source.redrive(all=False, filter=f"id:{ids[5]}")
         wait_for(lambda: source.status()["sent"] == 3)
         source.call("POST", f"/queues/orders/messages/{ids[0]}/replay", {})

@@ -1,41 +1,24 @@
 """The committed data of each release opens in full. These tests need neither a released program nor the Git history."""
-import itertools
-import json
-import subprocess
-
 import pytest
 
 from lib.access import SERVER_TOKEN
-from lib.client import Client, at
+from lib.client import Client
 from lib.observe import eventually
-from lib.segments import records_of
 from lib.server import Server
-from lib.storage import SMALL, compact_past, restore
+from lib.storage import restore
 
 from . import protocol_data, source_data
-from .checkpoints import checked_server
+from .archives import unpack
 from .conftest import RELEASES
-from .generate_stored_data import fill
 from .storage import ERROR, Plain, differences
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_9, SINCE_0_10, archive, defaults_answers, history_answers,
-                          outbox_answers, queue_answers, source_answers)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_9, SINCE_0_10, defaults_answers, history_answers, opened,
+                          outbox_answers, queue_answers, source_answers, starts)
 
 
 @pytest.fixture
 def answers(commit, tmp_path):
     """Unpacks the release's archive into tmp_path, and returns its answers."""
-    assert archive(commit).exists(), f"release {commit} has no stored data; see generate_stored_data.py"
-    subprocess.run(["tar", "-xf", archive(commit), "-C", tmp_path], check=True)
-    return json.loads((tmp_path / "answers.json").read_text())
-
-
-def starts(commits):
-    cases = [(commit, "log") for commit in commits] + [(commit, "checkpoint") for commit in SINCE_0_3]
-    return pytest.mark.parametrize(("commit", "start_from"), cases)
-
-
-def opened(data, start_from="log"):
-    return checked_server(data, start_from == "checkpoint", *OFFLINE, amqp="127.0.0.1:0")
+    return unpack(commit, tmp_path)
 
 
 def assert_same_queues(commit, server, answers):
@@ -62,32 +45,6 @@ def test_data_directory(commit, start_from, answers, tmp_path):
             assert held["last_error"] != ERROR["error"]
             client.ask("POST", f"/queues/reports.dead/messages/{held['id']}/release", {})
             eventually(lambda: client.ask("GET", f"/messages/{held['id']}")["last_error"] == ERROR["error"])
-
-
-@pytest.mark.parametrize("commit", SINCE_0_4)
-def test_data_directory_after_compaction(commit, answers, tmp_path):
-    with Server(tmp_path / "data", *SMALL, "--outbound", "off") as server:
-        client = Plain(server, now=NOW)
-        client.ask("GET", "/queues")  # sets the clock
-        compact_past(server, max(int(file.name.removeprefix("segment-")) for file in server.data.glob("segment-*")))
-        client.ask("DELETE", "/queues/churn")
-        server.kill()
-    with opened(tmp_path / "data") as server:
-        assert_same_queues(commit, server, answers)
-
-
-@pytest.mark.parametrize("commit", RELEASES[-1:])
-def test_the_same_workload_needs_no_new_record_type_or_field(commit, answers, tmp_path, monkeypatch):
-    """Fields are appended, so a new one makes a record's metadata longer. test_backup_job.py asks the released program itself."""
-    monkeypatch.setattr("lib.pubsub_broker.projects", itertools.count())  # a longer project name makes a record longer too
-    with Server(tmp_path / "new", *OFFLINE, amqp="127.0.0.1:0") as server:
-        fill(commit, server, Plain(server, now=at(0)))
-        server.restart(kill=True)
-        Plain(server, now=NOW).kill("latest", "after the restart")
-    released = {(record.type, len(record.meta)) for record in records_of(tmp_path / "data")}
-    longest = dict(sorted(released))
-    current = {(record.type, len(record.meta)) for record in records_of(server.data)}
-    assert len(current) > 30 and {(kind, size) for kind, size in current if size > longest.get(kind, -1)} == set()
 
 
 @pytest.mark.parametrize("commit", SINCE_0_2)
@@ -117,23 +74,21 @@ def test_a_token_tracks_a_result(answers, tmp_path):
 def test_source(commit, start_from, answers, tmp_path):
     expected = source_data.expected_today(commit, answers["source"])
     assert [message["status"] for message in expected["messages"]] == source_data.STATUSES
-    with opened(tmp_path / "source", start_from) as server:
+    with opened(tmp_path / "source", start_from, now=answers["source arguments"]["now"]) as server:
         assert list(differences(expected, source_answers(server, **answers["source arguments"]))) == []
 
 
-@pytest.mark.parametrize("start_from", ["log", "checkpoint"])
-@pytest.mark.parametrize("commit", SINCE_0_9)
+@starts(SINCE_0_9)
 def test_outbox(start_from, answers, tmp_path):
     expected = answers["outbox"]
     assert (len(expected["/queues/orders/messages"]["messages"]), len(expected["/dead?attempts=yes"]["letters"])) == (2, 2)
-    with opened(tmp_path / "outbox", start_from) as server:
+    with opened(tmp_path / "outbox", start_from, now=answers["outbox time"]) as server:
         assert list(differences(expected, outbox_answers(server, answers["outbox time"]))) == []
 
 
-@pytest.mark.parametrize("start_from", ["log", "checkpoint"])
-@pytest.mark.parametrize("commit", SINCE_0_10)
+@starts(SINCE_0_10)
 def test_server_defaults(start_from, answers, tmp_path):
     expected = answers["defaults"]
     assert [expected[queue]["policy"]["max_retries"] for queue in ("inherits", "declares")] == [8, 3]
-    with checked_server(tmp_path / "defaults", start_from == "checkpoint", *OFFLINE, *answers["defaults flags"]) as server:
+    with opened(tmp_path / "defaults", start_from, *answers["defaults flags"]) as server:
         assert list(differences(expected, defaults_answers(server))) == []

@@ -1,4 +1,4 @@
-"""Uids, outcomes and results. tests/release/test_library_results.py has the same libraries with a server that lacks them."""
+"""Uids, outcomes and results."""
 import json
 import re
 import threading

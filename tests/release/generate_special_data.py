@@ -1,0 +1,274 @@
+"""Writes the archives in stored/special/ that are missing. Each has data that only one or two releases wrote in this way.
+
+An archive is named after its function here. Most have one data directory, and in their answers `now`, the test clock's last time.
+
+usage, in tests/: /usr/bin/python3 -m release.generate_special_data     needs root, the Git history and Java
+"""
+import contextlib
+import functools
+import json
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from lib.alerting import bodies
+from lib.client import at
+from lib.clocked_cluster import ClockedCluster
+from lib.crashes import CRASHES, NODE, python
+from lib.full_disk import TRACE, Backlog
+from lib.kafka_client import single_broker
+from lib.masked_copies import redrive_out_of_a_masked_queue
+from lib.schedules import HOURLY
+from lib.server import environment
+from lib.storage import SMALL, fill, server_env
+
+from .archives import archive, pack
+from .conftest import VERSIONS, Released, build
+from .special_data import FLAGS, FULL_DISK, key_after_limit, keys_of, pager_flags, review
+from .storage import Plain, kill
+from .topics import save_topic
+
+COMMITS = {version: commit for commit, version in VERSIONS.items()}
+WRITERS = {}
+STANDARD_TRACES = [*{crash["bug"]: crash["output"] for crash in CRASHES}.values()]
+
+
+def written_by(*versions):
+    """Registers a function that gets a release's program and a folder, and returns the answers."""
+    def register(write):
+        for version in versions:
+            WRITERS[f"special/{write.__name__}" + (f"-{version}" if len(versions) > 1 else "")] = COMMITS[version], write
+        return write
+    return register
+
+
+def with_server(write):
+    """Passes a client of a running server instead."""
+    @functools.wraps(write)
+    def run(program, folder):
+        flags = FLAGS if b"--outbound " in subprocess.check_output([program, "serve", "--help"]) else SMALL
+        with Released(program, folder / "data", *flags) as server, contextlib.closing(Plain(server, now=at(0))) as client:
+            return {**(write(client) or {}), "now": client.now}
+    return run
+
+
+def command(program, *arguments, server):
+    subprocess.run([program, *arguments], env=environment(server_env(server)), check=True)
+
+
+@written_by("0.1")
+@with_server
+def first_cause_keys(client):
+    client.kill("mail", "x", error="No such customer: cus_NffrFeUfNV2Hib", detail="")
+    key = client.ask("GET", "/groups")["groups"][0]["key"]
+    client.ask("PATCH", "/groups/" + key, {"note": "ticket 812"})
+    return {"key": key}
+
+
+@written_by("0.2")
+@with_server
+def moved_letters(client):
+    client.ask("PUT", "/queues/dlq", {"max_retries": 9})
+    for queue in ("orders", "mails"):
+        client.ask("PUT", f"/queues/{queue}", {"max_retries": 2, "dead_target": {"queue": "dlq"}})
+    first = kill(client, "orders", "one source")
+    key = client.ask("GET", "/groups")["groups"][0]["key"]
+    client.ask("PATCH", f"/groups/{key}", {"note": "known"})
+    kill(client, "orders", "shared")
+    client.ask("POST", f"/queues/dlq/messages/{kill(client, 'mails', 'shared')}/edit", {"payload": "y"})
+    return {"first": first, "key": key}
+
+
+@written_by("0.2")
+def log_without_identity(program, folder):
+    with Released(program, folder / "data", *SMALL, test_clock=False) as server:
+        for backup in "older", "backup":
+            fill(server, "orders", 10)
+            command(program, "backup", folder / backup, server=server)
+    return {}
+
+
+def exhaust_reserve(program, data, bound):
+    with Released(program, data, *FULL_DISK[bound], test_clock=False, log=data.parents[1] / "log") as server:
+        backlog = Backlog(server)
+        accepted = backlog.fill()
+        while backlog.work("fail", count=20, lease_seconds=1, detail=TRACE, retry_after_seconds=2):
+            pass
+        while backlog.call("POST", "/claim", {"count": 20, "lease_seconds": 1}):
+            pass
+    return accepted
+
+
+@written_by("0.2")
+def exhausted_reserve(program, folder):
+    """The answers are the numbers of accepted messages."""
+    answers = {}
+    for bound in FULL_DISK:
+        with tempfile.TemporaryDirectory() as name:
+            (disk := pathlib.Path(name, "disk")).mkdir()
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m" if bound == "file system" else "size=64m", "tmpfs", disk], check=True)
+            try:
+                answers[bound] = exhaust_reserve(program, disk / "data", bound)
+                shutil.copytree(disk / "data", folder / bound)
+            finally:
+                subprocess.run(["umount", disk], check=True)
+    return answers
+
+
+@written_by("0.3")
+@with_server
+def second_cause_keys(client):
+    message = client.kill("mail", "x")
+    return {"message": message, "key": client.ask("GET", f"/messages/{message}")["death"]["group"]}
+
+
+@written_by("0.4")
+@with_server
+def misread_traces(client):
+    details = [
+        "Job failed: " + NODE,
+        json.dumps({"stack": NODE.replace("pay", "ship")}),
+        "KeyError (no):\napp/job.rb:4:in `pay'",
+        "TypeError: e is not iterable\n    at t (/app/main.js:1:5123)",
+        python("ValidationError: 1 validation error for Order\nflavor\n  Field required"),
+        # These two share a learned pattern.
+        *(python(f'  File "/var/task/urllib3/util.py", line 9, in connect\nOSError: the mailbox for {user} is full') for user in ("ann", "bob")),
+    ]
+    keys = keys_of(client, details)
+    client.ask("PATCH", f"/groups/{keys[0]}", {"note": "ticket 812"})
+    return {"details": details, "keys": keys}
+
+
+@written_by("0.4")
+@with_server
+def standard_traces(client):
+    return {"details": STANDARD_TRACES, "keys": keys_of(client, STANDARD_TRACES)}
+
+
+@written_by("0.4")
+@with_server
+def dlq_retention(client):
+    client.ask("PUT", "/queues/dlq", {"retention": {"dead_seconds": 100}})
+    client.ask("PUT", "/queues/orders", {"dead_target": {"queue": "dlq"}})
+    return {"letter": kill(client, "orders", "boom")}
+
+
+@written_by("0.4")
+@with_server
+def expired_letter(client):
+    client.ask("PUT", "/queues/orders", {"ttl_seconds": 60})
+    number = client.enqueue("orders", "x")
+    client.settle(client.claim("orders", worker_version="1.4"), "fail", error="boom")
+    client.now = at(90)
+    assert client.ask("GET", "/dead")["count"] == 1
+    return {"letter": number}
+
+
+@written_by("0.6")
+@with_server
+def redriven_masked_letter(client):
+    redrive_out_of_a_masked_queue(client)
+
+
+@written_by("0.8")
+@with_server
+def excess_of_deaths(client):
+    queue = client.queue("payments")
+    earlier = queue.dead()
+    client.now = at(10)
+    queue.put(objectives={"dead_share": 0})
+    excess = queue.dead()
+    assert review(queue, 60)["state"] == "failing"
+    return {"earlier": earlier["id"], "excess": excess["id"]}
+
+
+@written_by("0.8")
+@with_server
+def reported_error(client):
+    queue = client.queue("payments")
+    queue.put(objectives={"dead_share": 0}, alerts=[{"kind": "unhealthy", "url": "https://chat.example/"}])
+    queue.dead()
+    for seconds in 60, 120:
+        review(queue, seconds)
+
+
+@written_by("0.8", "0.9")
+@with_server
+def paused_schedule(client):
+    """These releases store no origin of a pause."""
+    client.ask("PUT", "/queues/jobs", {"schedules": [HOURLY]})
+    command(client.server.program, "schedules", "jobs", "hourly", "--pause", server=client.server)
+
+
+@written_by("0.9")
+@with_server
+def causes_by_limit(client):
+    deaths = [("Split", "max_retries"), ("Split", "delivery_limit"), ("Whole", "delivery_limit")]
+    return {"deaths": deaths, "keys": [key_after_limit(client, *death) for death in deaths]}
+
+
+@written_by("0.10")
+@with_server
+def unchanged_causes(client):
+    details = [
+        *STANDARD_TRACES,
+        python("TimeoutError: timed out") + "\nThe above exception was the direct cause of the following exception:\n\n"
+        + python("ReadTimeout: Pool(host='tax.partner.example', port=443): no answer"),
+        python("HTTPError: 503 Server Error: Service Unavailable for url: https://tax.partner.example/rates/7"),
+        python('IntegrityError: duplicate key value violates unique constraint "users_email_key"'),
+        python("KeyError: 'cus_1a2b3c'"),
+        python('ValueError: the reply was [{"code": "E1", "message": "no"}]'),
+        python("ValueError: found 2 validation errors in the file"),
+    ]
+    return {"details": details, "keys": keys_of(client, details)}
+
+
+@written_by("0.10")
+@with_server
+def changed_causes(client):
+    details = [
+        python("ValidationError: 1 validation error for Order\nflavor\n  Field required [type=missing, input_value={}, input_type=dict]"),
+        python('IntegrityError: duplicate key value violates unique constraint "UQ_1a2b3c4d5e6f708192a3b4c5d6e"'),
+        python("SMTPRecipientsRefused: {'ann@example.com': (550, b'5.1.1 no such user')}"),
+        "QueryError: \nthe address is taken\n    at save (/app/save.js:10:3)",
+    ]
+    groups = [client.ask("PATCH", f"/groups/{key}", {"muted": True, "state": "acknowledged"}) for key in keys_of(client, details)]
+    return {"details": details, "groups": groups}
+
+
+@written_by("0.10")
+@with_server
+def acknowledgement(client):
+    queue = client.queue("payments")
+    queue.put(objectives={"dead_share": 0})
+    queue.dead()
+    review(queue, 60)
+    client.change_group(queue.groups()[0]["key"], state="acknowledged")
+
+
+@written_by("0.10")
+def missing_node(program, folder):
+    """A cluster that stores no members, with an open page for its node c."""
+    with tempfile.TemporaryDirectory() as home, single_broker(home) as broker, ClockedCluster(broker, folder) as site:
+        site.start("a", "b", "c", flags=pager_flags(site.pager), program=str(program))
+        site.nodes["c"].kill()
+        site.await_members(a="up", b="up", c="away")
+        site.wait(1, 30)
+        site.stop_all()
+        save_topic(broker, site.topic, folder / "topic")
+        shutil.rmtree(folder / "c")
+        [page] = bodies(site.pager)
+        return {"seconds": site.seconds, "page": page}
+
+
+def main():
+    for name, (commit, write) in WRITERS.items():
+        if not archive(name).exists():
+            with tempfile.TemporaryDirectory() as folder:
+                pack(name, pathlib.Path(folder), write(build(commit) / "build/nixie", pathlib.Path(folder)))
+            print(archive(name))
+
+
+if __name__ == "__main__":
+    main()
