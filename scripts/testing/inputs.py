@@ -35,7 +35,8 @@ NOT_HELPERS = [f"!{TEST_FILES}", "!*.md", "!tests/*/manual.py", "!tests/incident
 VERSION_SCRIPT = runpy.run_path(str(ROOT / "scripts/version"))
 # What scripts/version writes in each file.
 VERSION_PATTERNS = {file: f"({prefix}){VERSION_SCRIPT['VERSION']}" for file, prefix in VERSION_SCRIPT["PREFIXES"].items()} | {
-    "debian/changelog": r"^()nixie \(.*\n\n  \* Release [\d.]+\n\n -- .*\n\n"}
+    "debian/changelog": r"^()nixie \(.*\n\n  \* Release [\d.]+\n\n -- .*\n\n",
+    "CHANGELOG.md": r"^()## \d+\.\d+\.\d+ - .*\n\n"}
 
 
 def list_files(*options: str) -> list[str]:

@@ -6,7 +6,6 @@ import dataclasses
 import fnmatch
 import os
 import random
-import re
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
 
@@ -45,6 +44,8 @@ AMQP_WITH_PYTHON = "tests/amqp/test_error_class_advice.py"
 CLI_WITH_PYTHON = ["tests/cli/test_try.py", "tests/cli/test_try_acknowledgements.py"]
 CLUSTER_WITH_LIBRARIES = ["tests/cluster/test_blocked_workers.py", "tests/cluster/test_claim_failover.py"]
 OTHER_SYSTEMS = "tests/dist/test_other_systems.py"
+ROLLING_UPGRADE = "tests/release/test_rolling_upgrade.py"
+DATA_WITH_KAFKA = ["tests/release/test_cluster_data.py", "tests/release/test_source_data.py"]
 
 # These limit the server's peak memory, which AddressSanitizer multiplies.
 WITHOUT_MEMORY_PEAKS = ["-k", "not test_many_queues_get_one and not test_128_MiB_by_one_setting"]
@@ -68,11 +69,6 @@ MESON_PROJECT = [*EVERYTHING, "!*.md", "!tests", "!clients", *C_SOURCES]
 PACKAGED = [*EVERYTHING, "!tests", "!clients", *C_SOURCES, "tests/contract", "clients/.gitignore"]
 MAN_SCRIPTS = ["man", "scripts/man", "scripts/man_pages", "docs/reference/commands.md", "docs/reference/settings.md"]
 GUIDES_AND_GIT = ["docs/workers", "clients/.gitignore"]  # the libraries' tests run the guides, and install from a Git repository
-RERUN_FOLDERS = [f"tests/{suite}" for suite in "api cli amqp sqs crash pubsub servicebus matrix conformance openapi libraries sources".split()]
-RERUN_SUITES = [f"{folder}/*test_*.py" for folder in RERUN_FOLDERS]
-# Released tests run with the release's manual, and with today's helpers: those of their suites, the HTTP contract, and the drills' workers.
-RERUN_HELPERS = [*RERUN_FOLDERS, "tests/contract", "tests/incidents", "!*.md", "!tests/*/test_*.py", "!tests/incidents/scenarios.py",
-                 "dist/alerts.yml", "bench/elasticmq.xml", "debian/changelog", ".gitignore", "package.json", *MAN_SCRIPTS]
 
 
 def paths(pattern: str) -> list[str]:
@@ -372,33 +368,16 @@ def other_systems() -> Steps:
     return pytest(OTHER_SYSTEMS, inputs=PACKAGED, load=COMPILING)
 
 
-def release_steps(marker: str, parts: int) -> Steps:
-    """Divided by subject, because the reruns of released tests read much of tests/, and then by today's library that they use."""
-    options = [*FILES_APART, "--split-files", "-m", marker]
-    programs, libraries, upgrades, drill = test_files(release="programs libraries library_upgrades crash_drill")
-    reruns = [*RERUN_HELPERS, *RERUN_SUITES]
-    data = other_test_files("tests/release", programs, libraries, upgrades, drill)
-    yield from with_library("none", *options, *data, name="data", parts=2)
-    yield from with_library("none", *options, programs, name="programs", parts=parts, inputs=[*reruns, "dist"])
-    yield from pytest(*options, libraries, name="own libraries", parts=3, inputs=[*RERUN_HELPERS, "tests/libraries"])
-    yield from pytest(*options, drill, name="drill", inputs=[*RERUN_HELPERS, "tests/incidents/*.py"])
-    for library in [*LIBRARIES, "all"]:
-        yield from with_library(library, *options, "tests/release", inputs=[*reruns, *GUIDES_AND_GIT, "examples/workers"])
-
-
 def release() -> Steps:
-    """The data that the last two releases stored, and the programs written for them."""
-    return release_steps("not old_release", parts=3)
-
-
-def old_releases() -> Steps:
-    """The same for all earlier releases."""
-    return release_steps("old_release", parts=4)
+    """The data of every release, and the programs and clusters of the previous one."""
+    yield from pytest(*FOUR_AT_A_TIME, *other_test_files("tests/release", ROLLING_UPGRADE), name="data")
+    yield from pytest("-n", "2", "tests/release/programs", name="programs", inputs=LIBRARY_INPUTS["all"])
+    yield from pytest(ROLLING_UPGRADE, name="upgrade", load=ALONE)
 
 
 def stored_data() -> Steps:
-    """Needs no build of a release."""
-    return pytest(*test_files(release="stored_data aborted_move"))
+    """The part of `release data` that needs no Kafka."""
+    return pytest("-n", "2", *other_test_files("tests/release", ROLLING_UPGRADE, *DATA_WITH_KAFKA))
 
 
 # -- The manual, the scripts and the linters
@@ -449,8 +428,6 @@ def quick_build() -> Steps:
 
 def builds_of(layer: Layer) -> list[Command]:
     """Most layers also need the layer `build`."""
-    commits = dict.fromkeys(re.findall(r"^\| \d+ \| `(\w+)` \|", (ROOT / "src/log/FORMAT.md").read_text(), re.MULTILINE))
-    releases = [build_command("scripts/released", commit) for commit in commits]
     builds: dict[Layer, list[Command]] = {
         build: [make("all")],
         quick_build: [make("test-programs")],
@@ -465,9 +442,7 @@ def builds_of(layer: Layer) -> list[Command]:
         dist: [make("needs-release"), make("dist")],
         other_systems: [make("needs-release")],
         fuzz: [make("fuzz-build")],
-        release: releases[-2:],
-        old_releases: releases,
-        cluster: [build_command("scripts/released", "5a42c74")],  # for the rolling upgrade
+        release: [build_command("scripts/released")],
         drills: [build_command("tests/incidents/run", "--prepare")],
         quick_drills: [build_command("tests/incidents/run", "--prepare", "--quick")],
     }
@@ -481,7 +456,7 @@ def steps_of(layer: Layer) -> list[Step]:
 
 # The layers of `make test-all` and of the release check. The cheap ones, and those that most often require a change, come first.
 ALL: list[Layer] = [build, unit, contract, docs, site, lint, slow_unit, seeds, api, cli, crash, amqp, sqs, pubsub, servicebus, matrix,
-                    corpora, asan, tsan, simulation, release, old_releases, drills, fleet, sources, cluster, libraries, clients,
+                    corpora, asan, tsan, simulation, release, drills, fleet, sources, cluster, libraries, clients,
                     conformance, desk, demo, package, dist, other_systems, without_amqp, tooling]
 GATE: list[Layer] = [quick_lint, quick_api, quick_cli, quick_crash, quick_protocols, matrix, quick_seeds, quick_corpora, slow_unit,
                      stored_data, quick_drills, quick_fleet]

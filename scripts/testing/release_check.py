@@ -104,7 +104,7 @@ class Check:
         result = self.runner.run(step, logs, self.project.undeclared(step))
         if self.is_outdated(step):
             return False
-        if result.failed or result.second_runs:
+        if result.failed:
             (logs / "failed").touch()
         with self.mutex:
             results = Results.load()

@@ -13,7 +13,7 @@ COLUMNS = "step\tinputs\tresult\tfailures\tseconds\tcpu_seconds"
 class Record:
     inputs: str = ""  # their hash
     result: str = "pending"  # otherwise "passed" or "failed"
-    failures: int = 0  # the failed attempts on these inputs, and the second runs inside them
+    failures: int = 0  # the failed attempts on these inputs
     seconds: int = 0
     cpu_seconds: int = 0
 
@@ -23,7 +23,7 @@ class Record:
         return "flaky" if self.result == "passed" and self.failures else self.result
 
     def after_attempt(self, inputs: str, result: Result, seconds: float) -> "Record":
-        failures = (self.failures if inputs == self.inputs else 0) + (1 if result.failed else result.second_runs)
+        failures = (self.failures if inputs == self.inputs else 0) + (1 if result.failed else 0)
         return Record(inputs, "failed" if result.failed else "passed", failures, round(seconds), round(result.cpu_seconds))
 
 

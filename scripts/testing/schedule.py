@@ -17,12 +17,12 @@ from .runner import Runner
 from .steps import Result
 
 COMPILING = "lint fuzz conformance libraries clients demo package dist other_systems".split()
-BROKERS = "cluster drills sources new_seeds".split()  # these start several brokers each, so they share one slot
+BROKERS = "cluster release drills sources new_seeds".split()  # these start several brokers each, so they share one slot
 LINTERS = ["quick_lint"]  # they install packages under a lock that tests also need, so they must not starve
 COMPUTING = "seeds quick_seeds simulation slow_unit corpora quick_corpora".split()
 BACKGROUND = LINTERS + COMPUTING
 # The longest layers, and those that mostly wait, would leave a core idle at the end.
-FIRST = "old_releases release asan fleet api quick_api quick_protocols crash quick_crash quick_drills desk cli quick_cli quick".split()
+FIRST = "asan fleet api quick_api quick_protocols crash quick_crash quick_drills desk cli quick_cli quick".split()
 LAYERS_AT_ONCE = 2
 LINTERS_NICENESS, COMPUTING_NICENESS = 5, 15
 

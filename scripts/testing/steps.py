@@ -22,7 +22,7 @@ SKIPS_ALLOWED = (
     "Shoryuken is missing",  # Debian has no package of it
     "Google's Pub/Sub emulator is not installed",  # likewise
     "no IPv6 loopback here",
-    "no test has changed since",  # the release
+    "a breaking change in the changelog",  # tests/release/programs/breaks.tsv names it
     "memory of a sanitizer",  # the test also runs with the release build
     "the program was built without AMQP",  # likewise
 )
@@ -35,12 +35,10 @@ class Result:
     skipped: int = 0
     note: str = ""
     cpu_seconds: float = dataclasses.field(default=0, compare=False)
-    second_runs: int = 0  # the passed tests that had to repeat a failure of their own tests
 
     def __add__(self, other: "Result") -> "Result":
         return Result(self.passed + other.passed, self.failed + other.failed, self.skipped + other.skipped,
-                      ", ".join(filter(None, [self.note, other.note])), self.cpu_seconds + other.cpu_seconds,
-                      self.second_runs + other.second_runs)
+                      ", ".join(filter(None, [self.note, other.note])), self.cpu_seconds + other.cpu_seconds)
 
     def __str__(self) -> str:
         return f"{self.passed} passed, {self.failed} failed" + (f", {self.skipped} skipped" if self.skipped else "")
@@ -92,8 +90,6 @@ def count_pytest(code: int, output: str) -> Result:
     if unlisted > 0 and os.environ.get("CI"):
         reasons = "; ".join(reason for _, reason in skips if not reason.startswith(SKIPS_ALLOWED))
         result += Result(failed=unlisted, skipped=-unlisted, note=f"skipped for an unlisted reason: {reasons}")
-    if second_runs := re.findall(r"Warning: (passed only in a second run: .*)", output):  # from tests/release/released_tests.py
-        result += Result(note=", ".join(second_runs), second_runs=len(second_runs))
     return with_exit_code(result, code)
 
 

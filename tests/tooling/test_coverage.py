@@ -16,8 +16,6 @@ STEPS = [step for layer in layers.ALL for step in layers.steps_of(layer)]
 WHOLE_TREE = ["docs", "lint sources", "tooling"]
 PACKAGING = ["package *", "dist *", "other_systems"]
 
-UPGRADES = [f"*release* {library}" for library in [*layers.LIBRARIES, "all"]]
-
 
 def commands_of(selected):
     return [command for layer in selected for step in layer() for command in step.commands.values()]
@@ -53,9 +51,9 @@ def test_each_python_test_is_in_one_step_that_can_import_it(project):
 @pytest.mark.parametrize(("file", "patterns"), [
     ("src/app/main.c", ["*"]),
     ("src/health/README.md", ["site", *PACKAGING]),
-    ("tests/incidents/scenarios.py", ["drills *", "release drill", "old_releases drill", "site"]),
+    ("tests/incidents/scenarios.py", ["drills *", "site"]),
     ("tests/fleet/test_sample.py", ["fleet *"]),
-    ("tests/sources/outages/test_outages.py", ["sources outages", "*release* programs *", *UPGRADES]),
+    ("tests/sources/outages/test_outages.py", ["sources outages"]),
     ("docs/operations/security.md", ["api", "asan api *", "desk *", "site", *PACKAGING]),
     ("scripts/testing/layers.py", ["site", "lint *", *PACKAGING]),
 ])
@@ -65,7 +63,7 @@ def test_a_file_is_an_input_of_its_own_steps(project, file, patterns):
 
 
 @pytest.mark.parametrize(("name", "file"), [
-    ("api", "tests/release/checkpoints.py"), ("desk 1/2", "docs/operations/security.md"), ("cluster 1/3", "scripts/released"),
+    ("api", "tests/release/checkpoints.py"), ("desk 1/2", "docs/operations/security.md"), ("release upgrade", "scripts/released"),
     ("api", "docs/protocols/http-api/queues.md"),
 ], ids=["import", "string", "joined strings", "folder"])
 def test_a_test_declares_a_file_by_naming_it(project, name, file):

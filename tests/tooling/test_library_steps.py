@@ -8,8 +8,7 @@ from lib import libraries
 
 STEPS = [step for layer in layers.ALL for step in layers.steps_of(layer)]
 # They check or pack the whole tree, or run the libraries side by side.
-WITH_EVERY_LIBRARY = ["docs", "site", "lint sources", "tooling", "dist *", "libraries all", "release all", "old_releases all",
-                      "cluster all libraries"]
+WITH_EVERY_LIBRARY = ["docs", "site", "lint sources", "tooling", "dist *", "libraries all", "release programs", "cluster all libraries"]
 OTHER_USERS = {"python": ["cli python", "amqp python", "asan amqp python", "sources sqs", "demo"]}
 FILES = {"python": "clients/python/nixie/__init__.py", "typescript": "clients/typescript/src/index.ts", "go": "clients/go/go.mod",
          "java": "clients/java/pom.xml"}
@@ -28,7 +27,7 @@ def names_matching(patterns):
 @pytest.mark.parametrize("library", layers.LIBRARIES)
 def test_an_edit_repeats_only_the_steps_that_use_the_library(files_by_step, library, capsys):
     """Also prints their minutes, in lines that scripts/test shows. The results are no input of a step, so they must not decide this test."""
-    own = [f"{layer} {library}*" for layer in ("libraries", "drills", "release", "old_releases")]
+    own = [f"{layer} {library}*" for layer in ("libraries", "drills")]
     repeated = [step for step in STEPS if FILES[library] in files_by_step[step.name]]
     assert [step.name for step in repeated] == names_matching(own + OTHER_USERS.get(library, []) + WITH_EVERY_LIBRARY)
     with capsys.disabled():
@@ -51,17 +50,10 @@ def test_the_shared_fixtures_have_no_shipped_files(files_by_step):
 @pytest.mark.parametrize(("name", "file"), [
     ("api", "dist/grafana.json"), ("cli", "man/nixie.1"), ("demo", "examples/webhooks/worker"), ("unit", "dist/nixie.service.in"),
     ("libraries go", "examples/shop/go/go.mod"), ("sources kafka 1/3", "examples/demo-kafka/run"),
-    ("cluster 1/3", "dist/alerts.yml"), ("release programs 1/3", "dist/grafana.json"),
+    ("cluster 1/3", "dist/alerts.yml"),
 ])
 def test_a_step_keeps_the_shipped_files_that_it_reads(files_by_step, name, file):
     assert file in files_by_step[name]
-
-
-@pytest.mark.parametrize("suite", ["desk", "dist", "fleet", "package", "tooling"])
-def test_a_suite_that_is_not_rerun_repeats_no_released_test(files_by_step, suite):
-    reruns = set().union(*(files_by_step[name] for name in names_matching(["release *", "old_releases *"])))
-    fixtures = inputs.Project(inputs.file_versions()).select(inputs.FIXTURES)
-    assert [file for file in reruns - fixtures if file.startswith(f"tests/{suite}/")] == []
 
 
 def test_a_named_link_brings_its_target():

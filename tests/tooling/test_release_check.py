@@ -6,7 +6,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 
 import pytest
 import yaml
@@ -38,15 +37,6 @@ head -n 3 '{ROOT / RESULTS}' >{RESULTS}
 cp '{ROOT}/.gitignore' .
 cp '{ROOT}/tests/pytest.ini' tests
 git init -q
-"""
-# A test of the layer `release`, whose released test fails at first.
-SECOND_RUN = """
-from release.released_tests import assert_pass
-
-def test_release(tmp_path):
-    (tmp_path / "tests").mkdir()
-    (tmp_path / "tests/test_old.py").write_text("import os\\ndef test_old(): os.path.exists('ran') or [os.mkdir('ran'), 1 / 0]")
-    assert_pass(tmp_path, ["tests/test_old.py"], workers=0)
 """
 HANG = "echo $$ >../pid.tmp; mv ../pid.tmp ../pid; exec sleep 120"
 SERVER = f"setsid sh -c 'trap \"\" INT TERM; {HANG}' & wait"
@@ -144,17 +134,6 @@ def test_a_failure_is_red_and_a_later_pass_is_flaky(project):
     assert project.check() == (0, "b")
     assert project.states() == ["passed", "flaky", "passed"]
     assert pathlib.Path(re.search(r"/\S+", project.output)[0], "b.log").read_text() == "planted\n"
-
-
-def test_a_second_run_inside_a_step_is_flaky(project):
-    (project.folder / "test_release.py").write_text(SECOND_RUN)
-    (project.root / "scripts/testing/layers.py").write_text(
-        LAYERS + "from .steps import Command, count_pytest\ndef totals(*arguments): return Command(arguments, count_pytest)")
-    project.plant(b=f"PYTHONPATH='{ROOT}/tests' {sys.executable} -m pytest -q -n 1 -p no:cacheprovider ../test_release.py")
-    assert project.check("b") == (0, "b")
-    assert project.states() == ["pending", "flaky", "pending"]
-    log = pathlib.Path(re.search(r"/\S+", project.output)[0], "b.log").read_text()
-    assert "second run: tests/test_old.py::test_old" in log and "ZeroDivisionError" in log
 
 
 def test_the_cost_of_an_edit_includes_failed_runs(project):
