@@ -15,6 +15,7 @@ import pytest
 from lib.helm import HELM
 from lib.walkthrough import TERMINAL, normalize
 
+from .breaks import listed_breaks
 from .manual import EXAMPLES, TABLE, TREE
 from .manual_sandbox import CURRENT, RELEASED, sandbox
 
@@ -22,6 +23,8 @@ PAIRS = {"the previous release": (RELEASED, RELEASED), "today's program": (CURRE
          "the previous command line with today's server": (RELEASED, CURRENT)}
 PARSED = [example for example in EXAMPLES if example.values("only_parse") and not example.values("ignore")]
 RUN = [example for example in EXAMPLES if not example.values("only_parse") and not example.values("ignore")]
+# Many examples print the same objects. So that a removed member need not skip them all, its line for test_http_api excuses it here too.
+REMOVED_MEMBERS = set(re.findall(r"::test_http_api\[schemas\.\w+\.(\w+)\]", " ".join(listed_breaks())))
 MARK_LINES = """trap 'echo "@$LINENO"' DEBUG\n"""
 # Other programs do nothing and no server runs, so an accepted command fails with 1 or 7. One that would wait only prints its help.
 ONLY_PARSE = """set +e; PATH=/missing
@@ -102,7 +105,7 @@ def lost_members(control, output):
             return len(path) == 1 or path[-1] != "[]" and "dict" in found.get(path[:-1], ())
         return "NoneType" not in expected[path] | found[path] and not expected[path] & found[path]
 
-    return [".".join(path) for path in expected if is_lost(path)]
+    return [".".join(path) for path in expected if is_lost(path) and REMOVED_MEMBERS.isdisjoint(path)]
 
 
 def compare(example, scene):

@@ -124,7 +124,7 @@ def test_command_line(case, box):
 
     def is_accepted(*words):
         if command in MISSING_DATA and words:
-            return box.run(f'nixie {command} "$@" {MISSING_DATA[command]}', *words).returncode == 1
+            return box.run(f'nixie {command} {MISSING_DATA[command]} "$@"', *words).returncode == 1
         done = box.run('nixie "$@" --help', *command.split(), *words)
         return done.returncode == 0 and done.stdout.lower().startswith(f"usage: nixie {command}")
 
