@@ -371,7 +371,7 @@ def other_systems() -> Steps:
 def release() -> Steps:
     """The data of every release, and the programs and clusters of the previous one."""
     yield from pytest(*FOUR_AT_A_TIME, *other_test_files("tests/release", ROLLING_UPGRADE), name="data")
-    yield from pytest("-n", "2", "tests/release/programs", name="programs", inputs=LIBRARY_INPUTS["all"])
+    yield from pytest("-n", "2", "tests/release/programs", name="programs", inputs=[*LIBRARY_INPUTS["all"], "dist/helm", "dist/alerts.yml"])
     yield from pytest(ROLLING_UPGRADE, name="upgrade", load=ALONE)
 
 
