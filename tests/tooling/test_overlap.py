@@ -65,4 +65,4 @@ def test_a_measurement_only_raises_the_load(load, cpu_seconds, expected):
 
 def test_elections_and_outages_run_alone():
     alone = [step.name for layer in layers.ALL for step in layers.steps_of(layer) if step.load == ALONE]
-    assert alone == ["sources outages", "cluster 1/3", "cluster 2/3", "cluster 3/3", "cluster all libraries"]
+    assert alone == ["release upgrade", "sources outages", "cluster 1/3", "cluster 2/3", "cluster 3/3", "cluster all libraries"]

@@ -49,8 +49,8 @@ def test_the_schedule_names_existing_layers():
 
 
 def test_broker_layers_run_one_after_another():
-    events = events_of("cluster", "drills", "sources")[4:]  # after two builds
-    assert events[::2] == events[1::2] == names_of([layers.cluster, layers.drills, layers.sources])
+    events = events_of("cluster", "release", "drills", "sources")[4:]  # after two builds
+    assert events[::2] == events[1::2] == names_of([layers.cluster, layers.release, layers.drills, layers.sources])
 
 
 def test_another_layer_runs_beside_a_broker_layer(monkeypatch):
