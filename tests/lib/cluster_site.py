@@ -10,6 +10,7 @@ import signal
 import subprocess
 import threading
 import time
+import uuid
 
 import requests
 
@@ -78,7 +79,8 @@ class Machine(Server):
             for documented, port in ports.items():
                 script = script.replace(f"{name}.example.com:{documented}", f"127.0.0.1:{port}")
         for documented, actual in {"b1:9092,b2:9092,b3:9092/nixie": self.site.topic, "/var/lib/nixie": self.data, "/etc/nixie": self.root,
-                                   "pagerduty:KEY": f"json:{self.site.pager.url}", "https://hooks.slack.com/services/PATH": self.site.chat.url,
+                                   "pagerduty:KEY": f"json:{self.site.pager.url}",
+                                   "https://hooks.slack.com/services/PATH": self.site.chat.url,
                                    "https://hc-ping.com/UUID": self.site.heartbeat.url}.items():
             script = script.replace(documented, str(actual))
         script = re.sub(r"init --system((?:.*\\\n)*.*\n)", rf"init {self.root}\1systemctl start nixie\n", script)
@@ -120,7 +122,7 @@ class Site:
     """Three machines, and a producer for each that records which messages were acknowledged."""
 
     def __init__(self, home, bootstrap):
-        self.home, self.topic, self.certificate = home, f"{bootstrap}/{home.name}", str(home / "fullchain.pem")
+        self.home, self.topic, self.certificate = home, f"{bootstrap}/{uuid.uuid4().hex}", str(home / "fullchain.pem")
         self.ports = {name: dict(zip((8072, 8073, 5671, 5672), kafka.free_ports(4), strict=True)) for name in "abc"}
         self.token, self.pager, self.chat, self.heartbeat = home / "token", Receiver(), Receiver(), Receiver()
         self.serials, self.machines, self.producers, self.done = itertools.count(), {}, [], threading.Event()
@@ -190,4 +192,5 @@ def assert_nodes_agree(machine):
     """The doctor finds no differing setting, and no missing listener."""
     wait_for_all_nodes(machine)
     time.sleep(3)  # a standby's first reports have no settings
-    assert not re.findall(r"D5[45].*", str(machine.read("/doctor")))
+    findings = re.findall(r"D5[45].*", str(machine.read("/doctor")))
+    assert not findings, findings

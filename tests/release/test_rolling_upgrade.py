@@ -1,16 +1,28 @@
 """A cluster that the previous release's manual has set up is upgraded node by node, as today's manual says. Needs Kafka."""
 import contextlib
 import json
-import os
+import pathlib
+import subprocess
 import threading
 
 import pytest
 
+from lib.client import Client
 from lib.cluster import wait_until
 from lib.cluster_site import Site, assert_nodes_agree, differing
-from lib.server import NIXIE
+from lib.kafka_client import unique
+from lib.server import NIXIE, Server, environment
 
-from .conftest import PREVIOUS, build
+from .cluster_data import flags, url, wait_until_leading
+from .conftest import PREVIOUS, Released, build
+
+CURRENT = pathlib.Path(NIXIE).resolve()
+TOKEN = "secret"
+# Each setting that src/app/shared_settings.c hashes in a way of its own, and a list. No request goes to the proxy.
+SHARED_SETTINGS = {"token": TOKEN, "amqp-user": "shop:secret", "amqp-permission": "shop / .* .* .*", "payload-max": "1M", "body-max": "8M",
+                   "outbound": "off", "proxy": "http://127.0.0.1:1", "trust-loopback": "off",
+                   "sso-proxy": "127.0.0.1", "sso-grant": "read * support", "sqs-key": "KEY:secret:shop", "default.max_retries": "3",
+                   "default.lease_seconds": "10m", "default.objectives.triage_seconds": "2d"}
 
 
 @pytest.fixture
@@ -41,6 +53,10 @@ def working(site):
             worker.join()
 
 
+def program_of(machine):
+    return pathlib.Path(f"/proc/{machine.process.pid}/exe").resolve()
+
+
 def hold_a_lease(machine):
     assert machine.ask("/queues/long/messages", {"payload": "x"})
     return machine.ask("/queues/long/claim", {"lease_seconds": 3600})["message"]
@@ -55,31 +71,33 @@ def hand_over(machine):
 @pytest.mark.parametrize("has_failover", [False, True], ids=["as planned", "with a failover"])
 def test_a_rolling_upgrade_loses_nothing_and_pages_nobody(site, has_failover):
     previous = build(PREVIOUS)
-    a, b, c = machines = [site.new_machine(name, previous / "build/nixie") for name in "abc"]
+    released = (previous / "build/nixie").resolve()
+    a, b, c = machines = [site.new_machine(name, released) for name in "abc"]
     a.follow("Start with an empty cluster", tree=previous)
     for machine in machines:
-        machine.follow("Add or replace a node", tree=previous)
+        machine.follow("Add or replace a node", without="sudo apt install ./nixie.deb\n", tree=previous)  # that installs today's
     site.add_load(*machines)
     assert_nodes_agree(a)
     assert a.read("/cluster")["leader"] == "a"
 
-    def take(step):
+    def take(step, upgraded):
         """Settings that differ would page only after ten minutes, so this asks for them."""
         held = hold_a_lease(a)
         step()
         site.check(*machines)
         assert_nodes_agree(a)
         assert differing(a) == set()
+        assert [program_of(machine) for machine in machines] == [CURRENT if machine in upgraded else released for machine in machines]
         assert a.ask(f"/queues/long/messages/{held['id']}/succeed", {"lease": held["lease"]})["deliveries"] == 1
 
     with working(site) as processed:
-        take(lambda: b.follow("Upgrade"))
+        take(lambda: b.follow("Upgrade"), [b])
         if has_failover:
-            take(lambda: hand_over(b))  # old standbys follow a new leader
-            take(lambda: hand_over(c))  # an old node takes over from it
-        for machine in [a, c] if has_failover else [c, a]:
-            take(lambda machine=machine: machine.follow("Upgrade"))
-        assert all(os.path.samefile(f"/proc/{machine.process.pid}/exe", NIXIE) for machine in machines)
+            take(lambda: hand_over(b), [b])  # old standbys follow a new leader
+            take(lambda: hand_over(c), [b])  # an old node takes over from it
+        standby, leader = (a, c) if has_failover else (c, a)
+        take(lambda: standby.follow("Upgrade"), [b, standby])
+        take(lambda: leader.follow("Upgrade"), machines)
         acknowledged = {payload for payloads in site.acknowledged.values() for payload in payloads}
         wait_until(lambda: acknowledged <= processed, "the workers have processed every acknowledged message")
 
@@ -88,3 +106,20 @@ def test_a_rolling_upgrade_loses_nothing_and_pages_nobody(site, has_failover):
     site.lose(next(machine for machine in machines if machine.name != a.read("/cluster")["leader"]))
     [(_, page)] = site.pager.wait(1, timeout=120)
     assert json.loads(page)["problem"] == "node"
+
+
+@pytest.mark.parametrize("settings", [{"token": TOKEN}, SHARED_SETTINGS], ids=["built-in values", "given values"])
+def test_both_releases_agree_on_equal_settings(settings, broker, tmp_path):
+    """The region differs, which shows that the comparison has happened."""
+    program, topic = build(PREVIOUS) / "build/nixie", unique()
+    subprocess.run([program, "cluster", "init", url(broker, topic), "--segment-bytes", "32M"], env=environment(), check=True)
+    (tmp_path / "secret").write_text("s" * 64)
+    options = [f"--{name}={value}" for name, value in settings.items()]
+    options += ["--alerts-private", f"--sso-secret-file={tmp_path}/secret"] if "sso-proxy" in settings else []
+    with Server(tmp_path / "a", *flags(broker, topic, "a"), *options) as leader:
+        wait_until_leading(leader)
+        client = Client(leader, token=TOKEN)
+        with Released(program, tmp_path / "b", *flags(broker, topic, "b"), *options, "--sqs-region=elsewhere"):
+            different = wait_until(lambda: [name for node in client.get("/cluster").json["nodes"] for name in node["different_settings"]],
+                                   "the leader has compared the settings")
+    assert different == ["sqs-region"]
