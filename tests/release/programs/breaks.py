@@ -12,7 +12,9 @@ SKIP_REASON = "a breaking change in the changelog"  # scripts/testing/steps.py a
 def listed_breaks():
     """Returns the entries' titles by test."""
     lines = (pathlib.Path(__file__).parent / "breaks.tsv").read_text().splitlines()
-    return dict(line.split("\t") for line in lines if line and not line.startswith("#"))
+    rows = [line.split("\t") for line in lines if line and not line.startswith("#")]
+    assert all(len(row) == 2 for row in rows), "each line of breaks.tsv has a test, one tab, and the title of a changelog entry"
+    return {test.removeprefix("tests/release/programs/"): title.removesuffix(".") for test, title in rows}
 
 
 def announced_breaks(changelog=None):

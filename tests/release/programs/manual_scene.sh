@@ -2,6 +2,7 @@
 # Sets up a server with `nixie init --system`, fills it with what the examples name, and packs it into /run/scene.tar.
 # It runs in the sandbox, with the previous release. The file `names` gets the values of the placeholders.
 set -euo pipefail
+[ "$(command -v nixie)" = /run/bin/nixie ] # elsewhere, it would delete an installation
 
 payload='{"order": 61000, "customer": {"id": 123}, "country": "UK", "payment": {"bank": "north"}, "items": [{"sku": "A-17"}], "colour": 1}'
 mapfile -t classes < <(grep -rhoP 'nixie .*\berror:\K[A-Z]\w+' "$CLIENT_TREE/docs" | sort -u)

@@ -132,9 +132,9 @@ def test_command_line(case, box):
         assert is_accepted()
         assert command == "log" or not is_accepted("--unknown"), "--help hides an unknown option, so these tests prove nothing"
     elif has_value:
-        assert any(is_accepted(option, value) for value in ("10", "1", "1048576", "empty"))
+        assert any(is_accepted(option, value) for value in ("10", "1", "1048576", "empty")), f"nixie {command} refuses {option} VALUE"
     else:
-        assert is_accepted(option)
+        assert is_accepted(option), f"nixie {command} refuses {option}"
 
 
 @each("case", dict(documented_settings()))
