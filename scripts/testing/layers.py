@@ -45,7 +45,7 @@ CLI_WITH_PYTHON = ["tests/cli/test_try.py", "tests/cli/test_try_acknowledgements
 CLUSTER_WITH_LIBRARIES = ["tests/cluster/test_blocked_workers.py", "tests/cluster/test_claim_failover.py"]
 OTHER_SYSTEMS = "tests/dist/test_other_systems.py"
 ROLLING_UPGRADE = "tests/release/test_rolling_upgrade.py"
-DATA_WITH_KAFKA = ["tests/release/test_cluster_data.py", "tests/release/test_source_data.py"]
+DATA_WITH_SERVERS = [f"tests/release/test_{name}.py" for name in ("cluster_data", "source_data", "outbox_receipts")]
 
 # These limit the server's peak memory, which AddressSanitizer multiplies.
 WITHOUT_MEMORY_PEAKS = ["-k", "not test_many_queues_get_one and not test_128_MiB_by_one_setting"]
@@ -376,8 +376,8 @@ def release() -> Steps:
 
 
 def stored_data() -> Steps:
-    """The part of `release data` that needs no Kafka."""
-    return pytest("-n", "2", *other_test_files("tests/release", ROLLING_UPGRADE, *DATA_WITH_KAFKA))
+    """The part of `release data` that needs neither Kafka nor PostgreSQL."""
+    return pytest("-n", "2", *without_slow(), *other_test_files("tests/release", ROLLING_UPGRADE, *DATA_WITH_SERVERS))
 
 
 # -- The manual, the scripts and the linters

@@ -19,6 +19,7 @@ from lib.crashes import CRASHES, NODE, python
 from lib.full_disk import TRACE, Backlog
 from lib.kafka_client import single_broker
 from lib.masked_copies import redrive_out_of_a_masked_queue
+from lib.observe import eventually
 from lib.schedules import HOURLY
 from lib.server import environment
 from lib.storage import SMALL, fill, server_env
@@ -78,6 +79,18 @@ def moved_letters(client):
     kill(client, "orders", "shared")
     client.ask("POST", f"/queues/dlq/messages/{kill(client, 'mails', 'shared')}/edit", {"payload": "y"})
     return {"first": first, "key": key}
+
+
+@written_by("0.2")
+@with_server
+def held_redrive(client):
+    for _ in range(3):
+        client.kill("orders", "x")
+    job = client.ask("POST", "/redrives", {"queue": "orders", "all": True, "sample": 1, "hold": True})
+    client.settle(client.claim("orders"), "succeed")
+    client.now = at(1)
+    eventually(lambda: client.ask("GET", f"/redrives/{job['id']}")["state"] == "stopped")
+    return {"job": job["id"]}
 
 
 @written_by("0.2")

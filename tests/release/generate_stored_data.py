@@ -124,8 +124,8 @@ def write_cluster(commit, program, folder, broker):
     answers = {}
     for kind in cluster_data.KINDS:
         topic = unique()
-        subprocess.run([program, "cluster", "init", cluster_data.url(broker, topic), "--segment-bytes", "256K" if kind == "trimmed" else "4M"],
-                       env=environment(), check=True)
+        size = "256K" if kind == "trimmed" else "4M"
+        subprocess.run([program, "cluster", "init", cluster_data.url(broker, topic), "--segment-bytes", size], env=environment(), check=True)
         flags = *cluster_data.flags(broker, topic, "old"), *(OFFLINE if commit in SINCE_0_3 else SMALL_SEGMENTS)[2:]
         with Released(program, folder / kind, *flags, amqp="127.0.0.1:0") as node:
             cluster_data.wait_until_leading(node)

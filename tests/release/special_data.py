@@ -35,4 +35,5 @@ def review(queue, seconds):
 
 def pager_flags(endpoint):
     """A stored page belongs to its receiver's URL, which must therefore have no port. The endpoint gets the requests as their proxy."""
-    return ["--pager", json.dumps(receiver(endpoint, "pagerduty", url="http://pager.invalid/")), "--proxy", f"http://127.0.0.1:{endpoint.port}"]
+    pager = receiver(endpoint, "pagerduty", url="http://pager.invalid/")
+    return ["--pager", json.dumps(pager), "--proxy", f"http://127.0.0.1:{endpoint.port}"]

@@ -116,7 +116,7 @@ def test_clients_continue(commit, start_from, answers, tmp_path):
             continue_over_sqs(server, answers)
 
 
-@pytest.mark.parametrize(("commit", "backup"), [*((commit, "stream") for commit in SINCE_0_2), *((commit, "followed") for commit in SINCE_0_6)])
+@pytest.mark.parametrize(("commit", "backup"), [(commit, "stream") for commit in SINCE_0_2] + [(c, "followed") for c in SINCE_0_6])
 def test_clients_continue_after_a_restore(backup, answers, tmp_path):
     restore(tmp_path / backup, tmp_path / "restored")
     with opened(tmp_path / "restored") as server:

@@ -1,12 +1,21 @@
-"""The receipts that release 0.9 has stored still identify their rows."""
-import subprocess
+"""The receipts that release 0.9 has stored still identify their rows. Needs PostgreSQL."""
+import pytest
 
-from lib.outbox import Shop, write_secrets
-from lib.server import ROOT
+from lib import postgres
+from lib.kafka import free_ports
+from lib.outbox import Database, Shop, write_secrets
+
+from .archives import unpack
+
+
+@pytest.fixture
+def database():
+    with postgres.running(free_ports(1)[0]) as server:
+        yield Database(server)
 
 
 def test_rows_that_0_9_has_stored_are_not_stored_again(start, database, tmp_path):
-    subprocess.run(["tar", "-xf", ROOT / "tests/release/stored/651b0673.tar.xz", "-C", tmp_path], check=True)
+    unpack("651b0673", tmp_path, "outbox")
     flags, data = ("--payload-max", "20000", *write_secrets(tmp_path / "secrets")), tmp_path / "outbox"
     shop = Shop(start(*flags, "--outbound", "off", data=data, test_clock=False), database)
     [uuid] = [letter["source"]["offset"] for letter in shop.queue("shop").letters() if letter["payload"] == "not a message"]
