@@ -107,12 +107,7 @@ static const struct setting rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "any with --token or --insecure, otherwise none",
      .help = "host names accepted in requests, in addition to localhost"},
-    {.name = "trust-loopback",
-     .value = "on|off",
-     .id = SET_TRUST_LOOPBACK,
-     .traits = SETTING_LIVE,
-     .otherwise = "on",
-     .help = "off: local clients need a credential too; requires a token"},
+    {.name = "trust-loopback", .value = "off", .id = SET_TRUST_LOOPBACK, .traits = SETTING_LIVE},
     {.name = "sso-proxy",
      .value = "CIDR",
      .id = SET_SSO + SSO_SET_PROXY,
@@ -163,7 +158,7 @@ struct api_settings {
     struct identities *who;
     char *host, *port;
     const char *names; /* as in struct service */
-    bool is_open;
+    bool is_open, needs_token;
 };
 
 static void *settings_new(struct identities *who) {
@@ -189,12 +184,15 @@ static bool set_names(struct api_settings *t, const char *text, struct trouble *
                : trouble_say(trouble, "must be names separated by commas, without a port");
 }
 
+/* Release 0.11 wrote `off` into its configurations. */
 static bool set_trust_loopback(struct api_settings *t, const char *text, struct trouble *trouble) {
     bool is_on;
     if (!value_switch(text, &is_on, trouble))
         return false;
-    t->who->distrusts_loopback = !is_on;
-    return true;
+    t->needs_token = true;
+    return !is_on ||
+           trouble_say(trouble, "can only be off, because a token closes every protocol. "
+                                "Remove it, and give local clients a token or an amqp-user");
 }
 
 static bool set(void *settings, int id, const char *text, struct trouble *trouble) {
@@ -219,7 +217,7 @@ static bool check(void *settings, const struct common_settings *common, struct t
     struct api_settings *t = settings;
     if (t->who->sso != NULL && !sso_check(t->who->sso, t->who->token, trouble))
         return false;
-    if (t->who->distrusts_loopback && t->who->token == NULL)
+    if (t->needs_token && t->who->token == NULL)
         return setting_error(trouble, "trust-loopback",
                              "--trust-loopback off requires --token-file or --token");
     t->is_open = !is_loopback(t->host) && t->who->token == NULL;

@@ -113,6 +113,7 @@ static void advertise(struct cluster *c, const char *host) {
     crypto_random(FORWARDED_KEY_DIGITS, report->relay_key);
     key_pair_init(&c->shared.keys);
     snprintf(report->public_key, sizeof report->public_key, "%s", c->shared.keys.public_key);
+    report->has_safe_defaults = true;
 }
 
 /* Tails are not counted: an ordinary failover leaves one. */
@@ -415,8 +416,7 @@ void cluster_housekeeping(struct cluster *c) {
         n->report.has_aside_log = has_aside_log(c->directory);
     n->report.has_damage = c->service->scrub.damaged > 0;
     report_worst_error(n);
-    shared_settings_tags(&c->shared, leader != NULL ? leader->report.public_key : "",
-                         n->report.tags);
+    shared_settings_tags(&c->shared, leader != NULL ? &leader->report : NULL, n->report.tags);
     n->report.tags_epoch = n->judge.epoch;
     if (n->role == NODE_LEADS) {
         compare_settings(c);

@@ -12,7 +12,7 @@ static const struct group {
     {"Basics", {"config", "data", "require-data", "durability", "check", "help"}},
     {"Defaults for all queues", {"default.*", "protect", "objectives-default"}},
     {"Alerts", {"pager", "chat", "heartbeat", "backup-interval", "desk-url", "alerts-*"}},
-    {"HTTP and access", {"http", "http-names", "token*", "trust-loopback", "tls-*", "insecure"}},
+    {"HTTP and access", {"http", "http-names", "token*", "tls-*", "insecure"}},
     {"Single sign-on", {"sso-*"}},
     {"RabbitMQ and Service Bus clients", {"amqp*", "servicebus-*"}},
     {"SQS and Pub/Sub clients", {"sqs-*", "pubsub-*"}},
@@ -55,7 +55,7 @@ void config_print_help(const struct settings *settings) {
     for (const struct group *g = groups; g->title != NULL; g++) {
         printf("\n%s:\n", g->title);
         for (size_t i = 0; i < settings->row_count; i++)
-            if (group_of(settings->rows[i].setting) == g)
+            if (settings->rows[i].setting->help != NULL && group_of(settings->rows[i].setting) == g)
                 print_setting(settings->rows[i].setting);
     }
     printf("\nexamples:\n"

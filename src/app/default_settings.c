@@ -30,6 +30,18 @@ struct row_texts {
     char name[sizeof DEFAULT_SETTING_PREFIX + POLICY_PATH_BYTES], built_in[32];
 };
 
+/* Every server has these defaults, unless its settings say otherwise. */
+static const struct {
+    const char *name, *value;
+    const char *displaced_by; /* a setting on the same subject, or NULL */
+} built_in_objectives[] = {
+    {DEFAULT_SETTING_PREFIX "objectives.finish_seconds", "1h", NULL},
+    {DEFAULT_SETTING_PREFIX "objectives.dead_share", "5%",
+     DEFAULT_SETTING_PREFIX "objectives.dead_per_hour"},
+    {DEFAULT_SETTING_PREFIX "objectives.triage_seconds", "1d", NULL},
+};
+enum { BUILT_IN_OBJECTIVES = sizeof built_in_objectives / sizeof *built_in_objectives };
+
 static bool is_duration(const struct policy_field *f) {
     return strstr(f->name, "_seconds") != NULL;
 }
@@ -45,6 +57,9 @@ static const char *value_name_of(const struct policy_field *f) {
 
 /* As a person would write it. The result may be in `texts`. */
 static const char *built_in_of(const struct policy_field *f, struct row_texts *texts) {
+    for (size_t i = 0; i < BUILT_IN_OBJECTIVES; i++)
+        if (strcmp(built_in_objectives[i].name, texts->name) == 0)
+            return built_in_objectives[i].value;
     if (f->built_in != NULL || f->type == POLICY_WAITS)
         return f->built_in;
     if (f->type == POLICY_BOOL)
@@ -214,9 +229,34 @@ static bool check_no_legacy(const struct json *legacy, const struct settings *s,
     return settings_place_error(s, older, t);
 }
 
+static bool is_declared(const struct settings *s, const char *name) {
+    const struct given *g = name != NULL ? given_of(s, name) : NULL;
+    return g != NULL && strcmp(g->text, "off") != 0;
+}
+
+/* A setting that is given replaces its value afterwards. */
+static void add_built_in_objectives(const struct settings *s, struct buf *document) {
+    for (size_t i = 0; i < BUILT_IN_OBJECTIVES && given_of(s, "objectives-default") == NULL; i++) {
+        if (is_declared(s, built_in_objectives[i].displaced_by))
+            continue;
+        const bool is_added =
+            add_to_document(settings_find(s, built_in_objectives[i].name)->setting,
+                            built_in_objectives[i].value, document, &(struct trouble){0});
+        assert(is_added);
+    }
+}
+
+bool default_settings_omit_objective(const struct settings *s) {
+    for (size_t i = 0; i < BUILT_IN_OBJECTIVES; i++)
+        if (given_of(s, built_in_objectives[i].name) == NULL)
+            return true;
+    return false;
+}
+
 static bool read_document(const struct json *legacy, const struct settings *s, struct buf *document,
                           struct trouble *t) {
     buf_add_str(document, "{}");
+    add_built_in_objectives(s, document);
     for (const struct setting *row = default_rows(); row->name != NULL; row++) {
         const struct given *g = given_of(s, row->name);
         if (g == NULL)

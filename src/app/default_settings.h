@@ -14,3 +14,5 @@ bool default_settings_check(const struct setting *setting, const char *text, str
 /* Sets `d` once all settings are checked, because some are only valid together. The error has its place. */
 bool default_settings_finish(struct policy_defaults *d, const struct settings *s,
                              struct trouble *t);
+/* True if one of the built-in objectives is not given. */
+bool default_settings_omit_objective(const struct settings *s);

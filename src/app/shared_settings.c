@@ -97,14 +97,17 @@ static bool is_first_default(const char *name) {
     return false;
 }
 
-/* A later setting counts only if it differs from its built-in value, so that nodes of two releases agree during an upgrade. */
+/* A later setting counts only if it differs from its built-in value, so that nodes of two releases agree during an upgrade. Release 0.11
+ * has no built-in `triage_seconds`, so that always counts. */
 static uint64_t hash_defaults(const struct config *c) {
     uint64_t hash = 0;
     for (const char *const *name = first_defaults; *name != NULL; name++)
         hash = hash64(span_str(*name), hash + hash_text(c, *name));
     for (const struct setting *row = default_rows(); row->name != NULL; row++) {
         const uint64_t value = hash_text(c, row->name);
-        if (!is_first_default(row->name) && value != hash_built_in(row))
+        if (!is_first_default(row->name) &&
+            (value != hash_built_in(row) ||
+             strcmp(row->name, "default.objectives.triage_seconds") == 0))
             hash += hash64(span_str(row->name), value);
     }
     return hash;
@@ -114,8 +117,9 @@ static uint64_t hash_outbound(const struct config *c) {
     return c->outbound;
 }
 
+/* The value of `trust-loopback = off` in release 0.11, which is what a token means. */
 static uint64_t hash_trust_loopback(const struct config *c) {
-    return c->identities.distrusts_loopback;
+    return c->token != NULL;
 }
 
 static uint64_t hash_sso_secret(const struct config *c) {
@@ -177,21 +181,37 @@ static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&
                   SHARED_SETTINGS_MAX * TAG_DIGITS < REPORT_TAGS_BYTES,
               "all tags fit a report");
 
+static size_t position_of(const char *name) {
+    size_t i = 0;
+    while (strcmp(shared[i].name, name) != 0)
+        i++;
+    return i;
+}
+
+/* Where this node omits a line that release 0.11's `init` wrote, a node of that release may equally have it or not. */
+static size_t count_comparable_with_0_11(const struct config *c) {
+    if (c->token != NULL && hash_text(c, "trust-loopback") == 0)
+        return position_of("trust-loopback");
+    return default_settings_omit_objective(c->settings) ? position_of("default.*") : SHARED_COUNT;
+}
+
 void shared_settings_load(struct shared_settings *s, const struct config *config,
                           const struct tls_context *tls) {
     s->hashes[CERTIFICATE] = tls != NULL ? tls_context_fingerprint(tls) : 0;
     for (size_t i = CERTIFICATE + 1; i < SHARED_COUNT; i++)
         s->hashes[i] =
             shared[i].hash != NULL ? shared[i].hash(config) : hash_text(config, shared[i].name);
+    s->comparable_with_0_11 = count_comparable_with_0_11(config);
 }
 
-void shared_settings_tags(const struct shared_settings *s, const char *public_key,
+void shared_settings_tags(const struct shared_settings *s, const struct report *peer,
                           char ret[static REPORT_TAGS_BYTES]) {
     char secret[CRYPTO_KEY_DIGITS + 1];
     ret[0] = '\0';
-    if (!key_pair_agree(&s->keys, public_key, secret))
+    if (peer == NULL || !key_pair_agree(&s->keys, peer->public_key, secret))
         return;
-    for (size_t i = 0; i < SHARED_COUNT; i++) {
+    const size_t count = peer->has_safe_defaults ? SHARED_COUNT : s->comparable_with_0_11;
+    for (size_t i = 0; i < count; i++) {
         uint8_t message[9] = {(uint8_t)i};
         le_put64(message + 1, s->hashes[i]);
         crypto_tag(secret, span_of(message, sizeof message), TAG_DIGITS, ret + i * TAG_DIGITS);
@@ -201,7 +221,7 @@ void shared_settings_tags(const struct shared_settings *s, const char *public_ke
 void shared_settings_compare(const struct shared_settings *s, const struct report *standby,
                              char *ret, size_t bytes) {
     char own[REPORT_TAGS_BYTES];
-    shared_settings_tags(s, standby->public_key, own);
+    shared_settings_tags(s, standby, own);
     size_t count = strnlen(standby->tags, strlen(own)) / TAG_DIGITS;
     ret[0] = '\0';
     for (size_t i = 0; i < count; i++) {

@@ -14,14 +14,15 @@ struct tls_context;
 struct shared_settings {
     struct key_pair keys;
     uint64_t hashes[SHARED_SETTINGS_MAX]; /* of the values; they never leave the process */
+    size_t comparable_with_0_11;          /* the number of leading hashes */
 };
 
 /* Hashes the current values. `tls` may be NULL. */
 void shared_settings_load(struct shared_settings *s, const struct config *config,
                           const struct tls_context *tls);
 
-/* Writes the tags for the node with that public key; none if it has no key. */
-void shared_settings_tags(const struct shared_settings *s, const char *public_key,
+/* Writes the tags for the node of that report; none if that is NULL or has no key. */
+void shared_settings_tags(const struct shared_settings *s, const struct report *peer,
                           char ret[static REPORT_TAGS_BYTES]);
 
 /* Writes the names of the settings that differ in a standby's report, separated by commas. */

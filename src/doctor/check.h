@@ -82,7 +82,6 @@ void doctor_check_redrive(struct check *c, const struct doctor_redrive *r);
 
 /* owners.c */
 void doctor_check_care(struct check *c);
-void doctor_check_objectives(struct check *c);
 bool doctor_has_alert(const struct doctor_queue *q, enum alert_kind kind);
 void doctor_check_sharer(struct check *c);
 

@@ -62,8 +62,6 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     }
     if ((use != USE_DELAY && !is_temporary) || (q->state != NULL && q->state->letters.letters > 0))
         doctor_check_care(&c);
-    if (use == USE_WORK && !is_temporary)
-        doctor_check_objectives(&c);
     doctor_check_slowdown(q, found, ctx);
     doctor_check_push(q, found, ctx);
     doctor_check_subscription(q, found, ctx);

@@ -15,22 +15,6 @@ bool doctor_has_alert(const struct doctor_queue *q, enum alert_kind kind) {
     return is_found;
 }
 
-/* A policy file does not show the server's default objectives. */
-void doctor_check_objectives(struct check *c) {
-    if (c->q->sources == NULL || c->q->texts->alerts.n == 0 ||
-        objectives_are_set(&c->q->sources->effective->objectives) ||
-        c->q->sources->effective->objectives.declined != 0 ||
-        !doctor_has_alert(c->q, ALERT_OBJECTIVE))
-        return;
-    buf_add_str(
-        &c->fact,
-        "the queue has the alert objective but no objectives, so late or dying messages page nobody");
-    fix_command(
-        c, "queues",
-        " --set objectives.finish_seconds=1h --set objectives.dead_share=0.05, or add the default objectives of nixie init");
-    tell(c, "D176", SEVERITY_WARN);
-}
-
 void doctor_check_care(struct check *c) {
     if (c->q->texts->owner.n > 0 || span_equal_str(c->q->name, ALERTS_QUEUE))
         return;

@@ -1,6 +1,7 @@
 #include "replica/report.h"
 
 #include "base/json.h"
+#include "base/json_member.h"
 
 #define FIRST_TAGS_DIGITS 256 /* release 0.7 ignores a longer member `tags` */
 
@@ -61,6 +62,10 @@ static void put_optional(struct json_writer *w, const struct report *r) {
     }
     if (r->has_aside_log) {
         json_name(w, "aside");
+        json_put_bool(w, true);
+    }
+    if (r->has_safe_defaults) {
+        json_name(w, "safe_defaults");
         json_put_bool(w, true);
     }
     if (r->resignation != FAILOVER_NONE)
@@ -128,6 +133,7 @@ static void take_optional(const struct json *v, struct report *r) {
     r->has_aside_log = json_is(aside, JSON_BOOL) && json_bool(aside);
     const struct json *damaged = json_get(v, "damaged");
     r->has_damage = json_is(damaged, JSON_BOOL) && json_bool(damaged);
+    r->has_safe_defaults = member_is_true(v, "safe_defaults");
     const struct json *hung = json_get(v, "hung"), *wait = json_get(v, "disk_wait_ms");
     r->is_hung = json_is(hung, JSON_BOOL) && json_bool(hung);
     if (json_is(wait, JSON_INTEGER) && json_integer(wait) > 0)

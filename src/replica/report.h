@@ -50,6 +50,7 @@ struct report {
     char public_key[65];          /* app/shared_settings.h */
     char tags[REPORT_TAGS_BYTES]; /* of a standby's shared settings, keyed for the leader of: */
     uint64_t tags_epoch;
+    bool has_safe_defaults; /* its objectives are built in, and a token closes every protocol */
     enum failover_reason resignation;
     /* Of a leader: the standby that should take over if it fails. Empty if any may. */
     char successor[NODE_NAME_MAX + 1];

@@ -118,7 +118,7 @@ static bool is_named(const struct identities *i, const struct user *u, struct sp
 }
 
 bool identity_admits_guest(const struct identities *i) {
-    return i->user_count == 0 && !i->distrusts_loopback;
+    return i->user_count == 0 && i->token == NULL;
 }
 
 bool identity_is_user(const struct identities *i, struct span name, struct span password,

@@ -30,9 +30,8 @@ struct identities {
     const char *token;      /* NULL: everybody is welcome where it would be asked for */
     const char *token_name; /* who its holders are, unless they say so themselves */
     struct sso *sso;        /* service/sso.h; owned. NULL: single sign-on is off */
-    struct user *users;     /* none: guest:guest, from this machine only */
+    struct user *users;     /* without these and a token: guest:guest, from this machine only */
     unsigned user_count;
-    bool distrusts_loopback; /* trust-loopback is off; implies a token */
     /* A user that none is of may do everything, unless it is bounded; else what they say, in the vhosts
      * that they name. */
     struct permission *permissions;

@@ -106,7 +106,7 @@ bool principal_is_valid(struct service *s, const struct principal *p, int64_t no
         return token_of(s, p) != NULL;
     case PRINCIPAL_USER:
         return identity_exists(s->identities, p->user) &&
-               !(p->is_default_user && s->identities->distrusts_loopback);
+               !(p->is_default_user && server_token != NULL);
     case PRINCIPAL_PERSON:
         return sso_of(s, p) != NULL;
     }

@@ -48,7 +48,7 @@ void handle_config(struct call *c) {
     json_begin(&w, '[');
     for (size_t i = 0; i < s->row_count; i++) {
         const struct settings_row *row = &s->rows[i];
-        if (row->setting->traits & SETTING_OPTION_ONLY)
+        if (row->setting->traits & SETTING_OPTION_ONLY || row->setting->help == NULL)
             continue;
         const struct given *g = settings_next(s, row, NULL);
         do

@@ -83,10 +83,6 @@ static void reply_created(struct call *c, const struct token *t, const char *tex
     json_begin(&w, '{');
     view_str(&w, "token", text);
     put_members(t, service_system_time(c->service), &w);
-    if (c->service->identities->token == NULL)
-        view_str(
-            &w, "warning",
-            "the server has no token-file, so requests without a token still have full access");
     json_end(&w, '}');
     c->reply.status = 201;
     reply_header(&c->reply, "Cache-Control", "no-store");
@@ -117,6 +113,12 @@ static bool is_reserved(const struct call *c, struct span name) {
 void handle_token_create(struct call *c) {
     static const char *const names[] = {"name",   "roles", "queues", "expires_seconds",
                                         "reason", NULL};
+    if (c->service->identities->token == NULL) {
+        reply_problem(&c->reply, 409, "no server token",
+                      "a named token would restrict nothing, because this server accepts requests "
+                      "without one; first set token-file, as nixie init does");
+        return;
+    }
     const struct json *json;
     if (!call_body(c, true, &json))
         return;

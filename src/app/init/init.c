@@ -50,7 +50,7 @@ static void print_help(void) {
     help_printf(
         "usage: nixie init DIR [options]\n"
         "       nixie init --system [options]\n\n"
-        "Sets up a server with the recommended configuration: protected queues, objectives, alerts, and\n"
+        "Sets up a server with the recommended configuration: protected queues, alerts, and\n"
         "a token that every client needs. Writes nixie.conf, token and data/ in DIR, and prints the\n"
         "commands that start the server and a first worker.\n\n"
         "If nixie.conf exists, it changes no existing file, and lists the recommended lines that are\n"

@@ -44,9 +44,6 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
          .alternative = "token",
          .comment =
              "The administrator's token. Give each application its own with `nixie token create`."},
-        {.name = "trust-loopback",
-         .value = "off",
-         .comment = "Local clients need a credential too, so the AMQP user guest is refused."},
         {.name = "tls-cert",
          .value = s->tls_cert,
          .comment = "The certificate chain. Reload the server after a renewal."},
@@ -74,20 +71,6 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
          .comment =
              "Eight attempts span four minutes, which outlasts a short partial outage. The price: a bad\n"
              "# job runs at least eight times, and its page and a failing sample take four minutes."},
-        {.name = "default.objectives.finish_seconds",
-         .value = "1h",
-         .replaces = {"objectives-default"},
-         .comment = "Page if a message is not finished an hour after it was due."},
-        {.name = "default.objectives.dead_share",
-         .value = "5%",
-         .replaces = {"objectives-default"},
-         .comment = "Page once ten more of a queue's messages have died than this share allows."},
-        {.name = "default.objectives.triage_seconds",
-         .value = "1d",
-         .replaces = {"objectives-default"},
-         .comment =
-             "Page once for each cause whose dead letters nobody has redriven, discarded, acknowledged\n"
-             "# or muted within a day."},
         {0},
     };
     append(ret, lines);

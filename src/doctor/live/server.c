@@ -63,22 +63,6 @@ static bool add_topic(void *ctx, const struct exchange_view *x) {
     return true;
 }
 
-static void check_guest(const struct service *s, doctor_found *found, void *ctx) {
-    bool has_amqp = false;
-    for (const struct service_listener *l = s->listeners; l < s->listeners + SERVICE_LISTENERS; l++)
-        has_amqp |= l->port != 0 && span_starts_with(span_str(l->protocol), "amqp");
-    if (!has_amqp || s->identities->token == NULL || !identity_admits_guest(s->identities))
-        return;
-    const struct finding f = {
-        .code = "D31",
-        .severity = SEVERITY_INFO,
-        .is_advisory = true,
-        .fact = span_str("the server has a token, but AMQP admits guest from loopback, and so from "
-                         "any proxy or sidecar on this machine"),
-        .fix = span_str("nixie serve --trust-loopback off, or --amqp-user USER:PASSWORD")};
-    found(ctx, &f);
-}
-
 /* D11 reports those without an owner. */
 static bool find_queue_without_alerts(void *ret_is_found, const struct queue_view *q) {
     const bool lacks_alerts =
@@ -116,7 +100,6 @@ void server_all_findings(struct service *s, const struct log_identity *identity,
                          struct server_alerting alerting, int64_t now, doctor_found *found,
                          void *ctx) {
     server_findings(s, now, found, ctx);
-    check_guest(s, found, ctx);
     check_receivers(s, alerting, found, ctx);
     receiver_findings(&alerting, found, ctx);
     external_endpoint_findings(s, &alerting, found, ctx);

@@ -1,13 +1,12 @@
 import { useState } from 'react';
 import { get, post, request } from '../api/client';
 import type { Reply, Role, Schema } from '../api/types';
-import { Badge, Card, Notice, PageHeader, Time } from '../components/basics';
+import { Badge, Card, PageHeader, Time } from '../components/basics';
 import { CopyButton } from '../components/code';
 import { Actions, Dialog, KEEP_OPEN, RowAction } from '../components/dialog';
 import { AuditFields, Choice, Input, NumberInput, splitList, type Values } from '../components/forms';
 import { defineScreen } from '../components/screen';
 import { Table } from '../components/table';
-import { sentence } from '../lib/format';
 import { useQuery } from '../state/route';
 
 const ROLES: Record<Role, string> = {
@@ -37,7 +36,6 @@ function CreateDialog() {
           Store it now. It cannot be shown again. <CopyButton text={created.token} />
         </p>
         <pre>{created.token}</pre>
-        {created.warning && <Notice tone="warn">{sentence(created.warning)}</Notice>}
       </Dialog>
     );
   return (
