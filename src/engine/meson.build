@@ -26,6 +26,7 @@ hot_sources += files(
   'inspect/republish.c',
   'inspect/republish_index.c',
   'inspect/routing/route.c',
+  'publish/duplicates.c',
   'publish/need_queue.c',
   'publish/publish.c',
   'publish/publish_write.c',

@@ -45,6 +45,8 @@ struct publisher {
     /* These help to find the message that it has copied. */
     const void *connection;     /* only compared; NULL = unknown */
     struct span consumed_queue; /* of the connection's latest delivery; empty = none */
+    /* True if that connection has yet to settle the message. May be NULL. */
+    bool (*holds)(const struct publisher *p, uint64_t id);
 };
 
 struct publish {
@@ -63,6 +65,8 @@ struct publish {
     bool needs_queue;
     /* Fail with ERR_UNCACHED instead of waiting for the disk, if a message is a consumer's copy of an uncached one. */
     bool may_postpone;
+    /* As SQS and Service Bus define it: neither a cancellation nor a retry makes an exception to an idempotency key. */
+    bool deduplicates_strictly;
     bool is_alert; /* raised by the server, so it may use the disk's reserve */
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.

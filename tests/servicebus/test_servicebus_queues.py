@@ -168,6 +168,14 @@ def test_duplicate_detection(amqp, http, name, detects):
     assert bodies(amqp.receiver(name).drain()) == [b"first", *[b"second"] * (not detects), b"no id", b"no id"]
 
 
+def test_a_cancellation_does_not_free_the_message_id(amqp, http, name):
+    queue = create_queue(http, name, {"duplicate_detection": True})
+    amqp.sender(name).send(message(b"first", id="a"))
+    assert http.delete(f"/queues/{name}/messages/{queue.all()[0]['id']}").status == 200
+    amqp.sender(name).send(message(b"second", id="a"))
+    assert queue.counts()["pending"] == 0
+
+
 @pytest.mark.parametrize("form", ["{}", "/{}", "amqps://localhost:5671/{}", "sb://host/{}/", "/queues/{}"])
 def test_address_forms(amqp, http, name, form):
     queue = create_queue(http, f"Team/{name}")

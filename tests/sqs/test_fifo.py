@@ -208,6 +208,14 @@ def test_duplicates_by_id(raw, url, pass_time):
     assert bodies(receive(raw, url)) == "a1"
 
 
+def test_a_cancellation_does_not_free_the_id(raw, url, client):
+    first = send(raw, url, "a1", MessageDeduplicationId="x")
+    name = url.rpartition("/")[2]
+    [message] = client.queue(name).all()
+    assert client.delete(f"/queues/{name}/messages/{message['id']}").status == 200
+    assert same(first, send(raw, url, "a1", MessageDeduplicationId="x")) and receive(raw, url) == []
+
+
 def test_duplicates_by_content(raw, url):
     first = send(raw, url, "a1")
     attribute = {"n": {"DataType": "Number", "StringValue": "1"}}

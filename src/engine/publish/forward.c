@@ -91,7 +91,8 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
                          int64_t now, struct refusal *ret) {
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, v->id));
-    struct publish p = {.count = 1, .forwarded_id = v->id, .trail.p = trail};
+    struct publish p = {
+        .count = 1, .forwarded_id = v->id, .deduplicates_strictly = true, .trail.p = trail};
     if (!add_hop(e, s, v, q, trail, &p.trail.n)) {
         *ret = too_many_hops;
         return OK;

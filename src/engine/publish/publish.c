@@ -15,6 +15,7 @@
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/publish.h"
+#include "engine/publish/duplicates.h"
 #include "engine/publish/error_queue.h"
 #include "engine/publish/forward.h"
 #include "engine/publish/need_queue.h"
@@ -33,18 +34,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* -- deduplication ----------------------------------------------------------------------------- */
-
-bool batch_find_duplicate(const struct batch *b, size_t message, const struct queue *q) {
-    struct span key = b->request->messages[message].idempotency_key;
-    if (key.n == 0)
-        return false;
-    uint64_t id = b->topic ? find_topic_key(b->engine, b->topic->number, key, b->now)
-                           : find_queue_key(b->engine, q->number, key, b->now);
-    if (id && b->results[message].queues == 0)
-        b->results[message] = (struct enqueued){.id = id, .duplicate = true};
-    return id != 0;
-}
+/* -- partitioned keys -------------------------------------------------------------------------- */
 
 /* The session id, or else the partition key. Empty for the default, which is the message id. */
 static struct span partition_of(struct span id, struct span key, struct span envelope) {
@@ -159,7 +149,7 @@ static enum err plan_queue(struct batch *b) {
     enum err err = q ? OK : create_queue(b, &q);
     for (uint32_t i = 0; err == OK && i < p->count; i++) {
         const struct message_new *m = &p->messages[i];
-        if (!batch_find_duplicate(b, i, q))
+        if (!batch_is_duplicate(b, i, q))
             add_copy(
                 b, &(struct copy){.queue = q, .message = i, .bytes = copy_bytes(m, m->envelope.n)});
     }
@@ -268,11 +258,10 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     struct engine *e = b->engine;
     const struct publish *p = b->request;
     const struct message_new *m = &p->messages[message];
+    const size_t planned = b->count, planned_bytes = b->bytes;
     if (b->topic && m->idempotency_key.n > 0) {
         if (!log_allows_format(e->log, 3))
             return ERR_OLD_NODE;
-        if (batch_find_duplicate(b, message, NULL))
-            return OK;
         b->bytes += topic_key_bytes();
     }
     struct envelope unpacked;
@@ -295,7 +284,6 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
         return ERR_TOO_LARGE;
     if (r->names_stream)
         return ERR_INVALID;
-    size_t planned = b->count;
     if (!p->is_partial && b->count + r->n > LIMIT_PUBLISH_COPIES)
         return ERR_TOO_LARGE;
     b->bytes += plan_sharing(b, r->n + r->rule_copy_count, &c);
@@ -312,11 +300,16 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
         if (i == r->first_delayed)
             c.topic_delay_ms = topic_delay_ms(m->headers);
         c.queue = r->queues[i];
-        if (b->topic || !batch_find_duplicate(b, message, c.queue))
+        if (b->topic || !batch_is_duplicate(b, message, c.queue))
             add_copy(b, &c);
     }
     enum err err = plan_rule_copies(b, &c, v);
-    const bool is_dropped = r->n == 0 && b->count == planned && !p->trial;
+    const uint64_t original = b->topic ? batch_find_original(b, message, NULL) : 0;
+    if (original != 0 && err == OK)
+        batch_remove_duplicates(b, message, planned, original);
+    if (b->count == planned && original != 0)
+        b->bytes = planned_bytes;
+    const bool is_dropped = r->n == 0 && b->count == planned && original == 0 && !p->trial;
     b->needs_ids |= is_dropped && !p->is_partial;
     if (is_dropped && err == OK)
         republish_note_unrouted(e, &p->publisher, m);

@@ -52,6 +52,3 @@ static inline const struct message_new *message_of(const struct batch *b, const 
 static inline bool is_refused(const struct copy *c) {
     return c->intake == INTAKE_REFUSES || c->intake == INTAKE_REFUSES_DEAD;
 }
-
-/* Keys belong to the topic if there is one, else to `q`. Sets the result of a duplicate. */
-bool batch_find_duplicate(const struct batch *b, size_t message, const struct queue *q);

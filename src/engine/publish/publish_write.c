@@ -10,6 +10,7 @@
 #include "engine/inspect/parking_lot.h"
 #include "engine/inspect/republish.h"
 #include "engine/inspect/routing/role.h"
+#include "engine/publish/duplicates.h"
 #include "engine/publish/error_queue.h"
 #include "engine/publish/publish.h"
 #include "engine/publish/topic_keys.h"
@@ -386,11 +387,14 @@ static void write_copy(struct batch *b, const struct copy *c) {
 static void write_atomic(struct batch *b) {
     struct engine *e = b->engine;
     const struct copy *end = b->copies + b->count;
+    const uint64_t first_id = e->st.next_id;
     log_frame_begin(e->log, b->bytes);
     for (const struct copy *c = b->copies; c < end; c++) {
-        /* Of an earlier message of this batch. */
-        bool is_duplicate = batch_find_duplicate(b, c->message, c->queue);
-        if (!is_duplicate)
+        const uint64_t original = batch_find_original(b, c->message, c->queue);
+        const bool is_duplicate = original >= first_id; /* of an earlier message of this batch */
+        if (is_duplicate)
+            batch_note_duplicate(b, c->message, original);
+        else
             write_copy(b, c);
         if (c + 1 < end && c[1].message == c->message)
             continue;

@@ -402,6 +402,8 @@ bool tx_publish(struct channel *c, const struct publication *p, struct span head
 bool tx_settle(struct channel *c, uint64_t tag, bool multiple, struct settlement outcome);
 /* What it holds is not done; its deliveries are outstanding again. */
 void tx_free(struct channel *c);
+/* True if the channel's transaction will settle the message. */
+bool tx_settles(const struct channel *c, uint64_t id);
 /* Goes on with a commit. */
 void tx_again(struct channel *c);
 

@@ -304,6 +304,21 @@ static enum published_how publish_answer(struct channel *c, const struct publica
     return PUBLISH_DONE;
 }
 
+static bool is_other_message(void *id, const struct delivery *d) {
+    return d->id != *(const uint64_t *)id;
+}
+
+static bool session_holds(const struct publisher *p, uint64_t id) {
+    const struct session *s = p->connection;
+    for (uint32_t i = 0; i < s->channel_cap; i++) {
+        const struct channel *c = s->channels[i];
+        if (c != NULL && (tx_settles(c, id) || !unsettled_all(&c->unacked, 0, UINT64_MAX,
+                                                              UINT32_MAX, is_other_message, &id)))
+            return true;
+    }
+    return false;
+}
+
 /* Translates the content; the spans borrow from the front end's buffers. False: the channel failed. */
 static bool read_message(struct channel *c, const struct publication *p, struct message_new *m) {
     struct amqp *a = c->session->amqp;
@@ -351,6 +366,7 @@ static enum published_how publish(struct channel *c, const struct publication *p
     struct publish_rest *rest = &c->publishing->rest;
     struct publisher publisher = principal_publisher(a->service, &c->session->principal);
     publisher.connection = c->session;
+    publisher.holds = session_holds;
     publisher.consumed_queue = buf_span(&c->session->consumed_queue);
     const struct publish request = {.topic = buf_span(&a->name),
                                     .messages = &m,

@@ -133,6 +133,13 @@ void tx_free(struct channel *c) {
         roll_back(c, t);
 }
 
+bool tx_settles(const struct channel *c, uint64_t id) {
+    for (size_t i = 0; c->tx != NULL && i < c->tx->settle_count; i++)
+        if (c->tx->settles[i].delivery.id == id)
+            return true;
+    return false;
+}
+
 static enum published_how publish_kept(struct channel *c, const struct kept *k,
                                        struct publish_trial *trial) {
     struct content_head content;

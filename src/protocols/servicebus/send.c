@@ -169,6 +169,7 @@ struct publish sb_publish_of(const struct sb_link *l, const struct message_new *
     struct publish p = {.messages = messages,
                         .count = count,
                         .may_postpone = true,
+                        .deduplicates_strictly = true,
                         .publisher = {.may_write = may_write,
                                       .context = l->sb,
                                       .credentials = &l->connection->access}};

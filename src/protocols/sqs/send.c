@@ -167,6 +167,7 @@ static bool publish(struct call *c, const struct message_new *items, size_t coun
                               .messages = items,
                               .count = count,
                               .may_postpone = true,
+                              .deduplicates_strictly = true,
                               .publisher = principal_publisher(c->service, &c->principal)};
     return prefetch_duplicates(c, items, count) &&
            call_check(c, engine_publish(c->service->engine, c->now, &p, ret));

@@ -127,3 +127,30 @@ def test_the_window_survives_a_restart(start, kill):
     assert queue.batch([{"payload": "z", "idempotency_key": "k"}, {"payload": "z", "idempotency_key": "b"}], now=at(3599)) == {
         "count": 2, "ids": [a["id"], b], "duplicates": 2}
     assert queue.enqueue("z", now=at(3601), idempotency_key="k")["id"] not in (a["id"], b)
+
+
+@pytest.mark.parametrize("kill", [False, True])
+def test_a_cancellation_frees_the_key_for_one_message(start, kill):
+    client = Client(start(), now=at(0))
+    queue = client.queue("reminders")
+    first = queue.enqueue("old", idempotency_key="k", uid="17", delay_seconds=60)
+    queue.cancel_uid("17")
+    second = queue.enqueue("new", idempotency_key="k")
+    assert second["id"] != first["id"] and queue.claim()["payload"] == "new"
+    client.close()
+    client.server.restart(kill=kill)
+    assert queue.enqueue("newer", idempotency_key="k", expect=200)["id"] == second["id"]
+
+
+def test_a_death_and_its_discard_free_no_key(queue):
+    first = queue.enqueue(idempotency_key="k")
+    queue.fail(queue.claim(), permanent=True)
+    assert queue.enqueue(idempotency_key="k", expect=200)["id"] == first["id"]
+    queue.discard(first)
+    assert queue.enqueue(idempotency_key="k", expect=200)["id"] == first["id"]
+
+
+def test_a_library_that_repeats_its_call_does_not_undo_a_cancellation(queue):
+    first = queue.enqueue(idempotency_key="nixie-retry:60:abc")
+    assert queue.client.delete(f"/queues/{queue.name}/messages/{first['id']}").status == 200
+    assert queue.enqueue(idempotency_key="nixie-retry:60:abc", expect=200)["id"] == first["id"]
