@@ -12,6 +12,7 @@
 #include <string.h>
 
 #define CALL_TIMEOUT_MS 10000
+#define KEY_BYTES_MIN 12 /* a shorter part of a URL is probably a word */
 #define REFUSAL "the address is private: only a server with --alerts-private calls it"
 
 bool alert_call_init(struct webhook_call *call, const struct alert *alert,
@@ -50,6 +51,17 @@ const char *alert_call_error_class(const struct webhook_call *call) {
     return call->result.is_cancelled ? "Cancelled" : call->result.error_class;
 }
 
+/* A receiver may quote the request, as in "Cannot POST /hooks/KEY". */
+static void add_url_parts(const char *url, struct redactor *secrets) {
+    const char *authority = strstr(url, "//") + 2, *at = authority + strcspn(authority, "/?");
+    redactor_add(secrets, span_str(at));
+    for (size_t n; *at != '\0'; at += n) {
+        n = strcspn(++at, "/?&=");
+        if (n >= KEY_BYTES_MIN)
+            redactor_add(secrets, span_of(at, n));
+    }
+}
+
 void alert_call_describe_failure(const struct webhook_call *call,
                                  char ret[static ALERT_ERROR_SIZE]) {
     const struct webhook_result *r = &call->result;
@@ -64,6 +76,7 @@ void alert_call_describe_failure(const struct webhook_call *call,
              answer_quote(reply, buf_span(&r->body)).text);
     struct redactor secrets = {0};
     redactor_add(&secrets, member_text(request, "routing_key"));
+    add_url_parts(call->url, &secrets);
     redactor_overwrite(&secrets, (uint8_t *)ret, strlen(ret));
     redactor_release(&secrets);
     json_free(request);

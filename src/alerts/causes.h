@@ -22,7 +22,7 @@ struct causes {
     bool quotes_values;
     uint64_t top_rank;
     /* Of the first cause written; valid until the next change: */
-    const struct engine *engine;
+    struct engine *engine;
     uint64_t top_key;
     struct span top_title;
     /* Of ALERT_REDRIVE_STOPPED: it lists the jobs that await approval instead of the others; when the last one stopped. */

@@ -134,8 +134,7 @@ static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, cons
     member_put_text(&w, "summary", buf_span(&summary));
     incident_put_member(&w, incident, is_recovery);
     json_end(&w, '}');
-    const struct alert_route route = {.is_default = true,
-                                      .is_test = true,
+    const struct alert_route route = {.is_test = true,
                                       .incident = r->alert.format == ALERT_PAGERDUTY ? incident : 0,
                                       .resolves = is_recovery,
                                       .outlives_alert =

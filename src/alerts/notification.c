@@ -33,7 +33,6 @@ bool notifier_is_snoozed(const struct notifier *n) {
 /* Returns the id of the message, or 0; the next pass then tries again. */
 static uint64_t enqueue(struct notifier *n, const struct alert *alert, struct alert_route route,
                         struct span body) {
-    route.is_default = watch_inherits(n->watch, alert->kind);
     if (alert->format != ALERT_PAGERDUTY)
         route.incident = 0;
     uint64_t id = 0;

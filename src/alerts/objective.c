@@ -199,7 +199,7 @@ void objective_write_page(const struct watch *w, struct engine *e, size_t i,
 
 /* The name and the remaining letters of an ended page's error or schedule. */
 struct ended_subject {
-    const struct engine *engine;
+    struct engine *engine;
     uint64_t hash;
     bool quotes_values;
     struct buf name;

@@ -104,10 +104,7 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     buf_init(&headers, HEADERS_BYTES_MAX);
     json_writer_init(&w, &headers);
     json_begin(&w, '{');
-    if (alert->format == ALERT_JSON && !route->is_default && !route->outlives_alert)
-        member_put_text(&w, "url", span_str(alert->url));
-    else
-        alert_id_put(&w, "receiver", alert_receiver_id(alert));
+    alert_id_put(&w, "receiver", alert_receiver_id(alert));
     if (route->incident != 0)
         alert_id_put(&w, "incident", route->incident);
     if (route->incident != 0 || route->outlives_alert)
@@ -184,7 +181,7 @@ static bool is_addressed(const struct watch *w, size_t i, const struct json *hea
     const struct alert *a = &w->alerts->items[i];
     if (!span_equal_str(member_text(headers, "kind"), alert_kind_name(a->kind)))
         return false;
-    if (json_get(headers, "url") == NULL)
+    if (json_get(headers, "url") == NULL) /* which releases up to 0.11 stored */
         return w->alerts->receivers[i] == alert_id_get(headers, "receiver");
     return a->format == ALERT_JSON && span_equal_str(member_text(headers, "url"), a->url);
 }

@@ -33,7 +33,6 @@ struct alerts_lookup {
 };
 
 struct alert_route {
-    bool is_default;   /* of the server, whose URLs are secret */
     uint64_t incident; /* PagerDuty's; otherwise 0 */
     bool resolves;
     /* A resolution that is sent even after its alert was removed, as those of PagerDuty are. */

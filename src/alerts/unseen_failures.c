@@ -48,8 +48,7 @@ static void write_document(const struct notifier *n, struct buf *out) {
 /* Returns false if no alert could be stored. */
 static bool post_to_chats(const struct notifier *n, bool has_chat_setting) {
     const struct watch *w = n->watch;
-    const struct alert_route route = {.is_default = watch_inherits(w, ALERT_UNHEALTHY),
-                                      .is_notice = true};
+    const struct alert_route route = {.is_notice = true};
     struct buf body = {.max = ALERT_BODY_MAX};
     bool is_stored = false;
     write_document(n, &body);

@@ -15,6 +15,7 @@ core_sources += files(
   'fingerprint/lexer.c',
   'fingerprint/normalise.c',
   'fingerprint/pattern.c',
+  'fingerprint/safe_title.c',
   'fingerprint/stack_trace.c',
   'fingerprint/title.c',
   'fingerprint/token.c',

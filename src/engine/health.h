@@ -13,9 +13,9 @@ struct span engine_health_error(const struct engine *e, const struct health *h);
 
 /* The same for any cause. */
 struct span engine_cause_title(const struct engine *e, uint64_t key);
-/* Replaces `out` with a cause's title as an alert quotes it (title_for_page). */
-void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span title,
-                              bool shows_values, struct buf *out);
+/* Replaces `out` with a cause's title as an alert quotes it (title_for_page). It may read a message. */
+void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title, bool shows_values,
+                              struct buf *out);
 
 /* The open incidents of a queue, in the order of their ids. Valid until the next change. */
 struct incident_list {

@@ -152,6 +152,7 @@ core_sources += files(
   'inspect/causes/groups.c',
   'inspect/causes/regroup.c',
   'inspect/causes/retry_views.c',
+  'inspect/causes/safe_titles.c',
   'inspect/causes/steady_deaths.c',
   'inspect/candidates.c',
   'inspect/handlers.c',

@@ -6,7 +6,9 @@
 #include "diagnosis/fingerprint/lexer.h"
 #include "model/content/quotes.h"
 
-enum { LINE_BYTES_MAX = FINGERPRINT_MESSAGE_MAX };
+#include <ctype.h>
+
+enum { LINE_BYTES_MAX = FINGERPRINT_MESSAGE_MAX, STATUS_DIGITS_MAX = 3 };
 
 #define HOST_LABEL " [host "
 
@@ -168,16 +170,8 @@ struct span title_without_task(struct span title) {
     return end != NULL ? span_of(end + 2, title.n - (size_t)(end + 2 - title.p)) : title;
 }
 
-void title_for_page(struct span title, bool shows_values, struct span handler_path,
-                    struct buf *out) {
-    buf_clear(out);
-    const struct span rest = add_labels(title, shows_values, handler_path, out);
-    buf_add_span(out, rest);
-}
-
-void title_hide_values(struct span title, struct buf *out) {
-    buf_clear(out);
-    title = add_labels(title_without_host(title), false, (struct span){0}, out);
+/* Appends the task and the type, and returns a lexer for the message. */
+static struct lexer add_up_to_message(struct span title, struct buf *out) {
     buf_add(out, title.p, title.n - title_without_task(title).n);
     title = title_without_task(title);
     struct failure_cause c = {0};
@@ -186,7 +180,59 @@ void title_hide_values(struct span title, struct buf *out) {
         c.type = span_of(title.p, (size_t)(colon - title.p));
     const size_t start = quotes_is_class_name(c.type) && c.type.n > 0 ? c.type.n + 2 : 0;
     buf_add(out, title.p, start);
-    struct lexer l = lexer_begin(span_of(title.p + start, title.n - start), cause_quotes_names(&c));
+    return lexer_begin(span_of(title.p + start, title.n - start), cause_quotes_names(&c));
+}
+
+bool title_is_word_byte(uint8_t c) {
+    return isalnum(c) || c >= 0x80;
+}
+
+struct span title_find_word(struct span text, struct span word) {
+    const uint8_t *at = text.p, *end = text.n > 0 ? text.p + text.n : text.p;
+    for (; word.n > 0 && at < end && (at = memmem(at, (size_t)(end - at), word.p, word.n)); at++)
+        if ((at == text.p || !title_is_word_byte(at[-1])) &&
+            (at + word.n == end || !title_is_word_byte(at[word.n])))
+            return span_of(at, word.n);
+    return (struct span){0};
+}
+
+/* A status such as 503 belongs to the error, even if the message has that number too. */
+static bool is_safe(const struct lexeme *x, struct span safe_title) {
+    return x->kind == LEXEME_SEPARATOR || title_find_word(safe_title, x->text).n > 0 ||
+           (x->kind == LEXEME_VALUE && span_equal_str(x->text, x->placeholder)) ||
+           (x->kind == LEXEME_CODE && x->text.n <= STATUS_DIGITS_MAX && isdigit(x->text.p[0])) ||
+           span_equal_str(x->text, "masked");
+}
+
+static void add_safe_words(struct span title, struct span safe_title, struct buf *out) {
+    struct lexer l = add_up_to_message(title_without_host(title), out);
+    for (struct lexeme x; lexer_next(&l, &x);) {
+        if (is_safe(&x, safe_title))
+            buf_add_span(out, x.text);
+        else if (span_ends_with(buf_span(out), "<*> "))
+            out->n--;
+        else
+            buf_add_str(out, x.kind == LEXEME_VALUE ? x.placeholder : "<*>");
+    }
+    end_title(out);
+    const struct span host = title_host(title).n > 0 ? title_host(title) : title_host(safe_title);
+    if (host.n > 0 && host_is_in(title, host) && !host_is_in(buf_span(out), host))
+        buf_printf(out, HOST_LABEL "%.*s]", (int)host.n, (const char *)host.p);
+}
+
+void title_for_page(struct span title, const struct page_title *page, struct buf *out) {
+    buf_clear(out);
+    const struct span rest = add_labels(title, page->shows_values, page->handler_path, out);
+    if (page->shows_values || page->is_servers_text)
+        buf_add_span(out, rest);
+    else
+        add_safe_words(rest, page->safe_title, out);
+}
+
+void title_hide_values(struct span title, struct buf *out) {
+    buf_clear(out);
+    struct lexer l =
+        add_up_to_message(add_labels(title_without_host(title), false, (struct span){0}, out), out);
     for (struct lexeme x; lexer_next(&l, &x);)
         buf_add_span(out, x.kind == LEXEME_VALUE ? span_str(x.placeholder) : x.text);
     end_title(out);

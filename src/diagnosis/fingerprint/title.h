@@ -8,10 +8,23 @@
 void title_hide_values(struct span title, struct buf *out);
 /* Identifies an error by its title, without values such as order numbers, and without the task. 0 for an empty title. */
 uint64_t title_error_hash(struct span title);
-/* Like title_hide_values, but hides only the values of splits and of `group_by`. With `shows_values`, it hides just the addresses and
- * identifiers in them. It always shows the value of the field `handler_path` in that way, because that is a handler's name. */
-void title_for_page(struct span title, bool shows_values, struct span handler_path,
-                    struct buf *out);
+
+struct page_title {
+    bool shows_values;
+    bool is_servers_text;   /* no worker has written the title's message */
+    struct span safe_title; /* of one of the cause's failures (safe_title.h), or empty */
+    struct span
+        handler_path; /* a field whose value is always shown, because it is a handler's name */
+};
+
+/* Replaces `out` with the title as an alert quotes it. Without `shows_values`, it hides the values of splits and of `group_by`, and each
+ * word of the message that the safe title lacks. With it, it hides only the addresses and identifiers in the former. */
+void title_for_page(struct span title, const struct page_title *page, struct buf *out);
+
+bool title_is_word_byte(uint8_t c);
+/* The first occurrence of `word` that is no part of a longer word, or an empty span. */
+struct span title_find_word(struct span text, struct span word);
+
 /* Skips a type such as Go's "*errors.errorString: ", with which errors and the titles of release 0.5 begin. */
 struct span title_without_anonymous_type(struct span title);
 

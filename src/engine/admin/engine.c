@@ -101,6 +101,7 @@ void engine_free(struct engine *e) {
     evacuation_release(e);
     free(e->copies);
     free(e->frame_cache);
+    free(e->safe_titles);
     buf_release(&e->scoped);
     reader_release(&e->reader);
     reader_release(&e->masked.cause);

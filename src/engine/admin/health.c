@@ -7,13 +7,16 @@
 #include "engine/delivery/guard.h"
 #include "engine/inspect/causes/failing.h"
 #include "engine/inspect/causes/retry_views.h"
+#include "engine/inspect/causes/safe_titles.h"
 #include "engine/inspect/handlers.h"
 #include "engine/inspect/objective_facts.h"
 #include "engine/inspect/routing/role.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
 #include "engine/schedules.h"
+#include "engine/store/damage.h"
 #include "engine/store/source_records.h"
+#include "model/content/placeholder.h"
 #include "model/dialect/mapping.h"
 #include "model/policy/push_policy.h"
 
@@ -137,8 +140,15 @@ struct span engine_cause_title(const struct engine *e, uint64_t key) {
     return cause_shown_title(&e->st, g, c);
 }
 
-void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span title,
-                              bool shows_values, struct buf *out) {
+static bool is_servers_text(const struct record_group *cause) {
+    return span_equal_str(cause->title, reason_name(cause->reason)) ||
+           span_equal_str(cause->title, OTHER_CAUSES_TITLE) ||
+           span_equal(cause->title, cause->error_class) ||
+           error_is_placeholder(cause->error_class, cause->title, (struct span){0});
+}
+
+void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title, bool shows_values,
+                              struct buf *out) {
     struct buf path = {.max = SIZE_MAX};
     for (const struct group *g = NULL; path.n == 0 && (g = cause_next_in(&e->st, key, NULL, g));) {
         const struct queue *q = queue_at(&e->st, g->queue);
@@ -147,7 +157,17 @@ void engine_cause_alert_title(const struct engine *e, uint64_t key, struct span 
         if (is_collected || q->effective.is_error_queue)
             error_mapping_add_handler_path(handler_mapping(e, q, is_collected), title, &path);
     }
-    title_for_page(title, shows_values, buf_span(&path), out);
+    const struct group *g = cause_primary(&e->st, key);
+    const struct retry_cause *c = retry_cause_by_key(&e->st, key);
+    struct record_group cause = g != NULL   ? g->image
+                                : c != NULL ? c->image
+                                            : (struct record_group){0};
+    cause.title = title;
+    const struct page_title page = {.shows_values = shows_values,
+                                    .is_servers_text = is_servers_text(&cause),
+                                    .safe_title = shows_values ? title : safe_titles_get(e, key),
+                                    .handler_path = buf_span(&path)};
+    title_for_page(title, &page, out);
     buf_release(&path);
 }
 

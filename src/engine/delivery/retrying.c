@@ -9,6 +9,7 @@
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
+#include "engine/inspect/causes/safe_titles.h"
 #include "engine/inspect/letter_facts.h"
 #include "engine/inspect/masking.h"
 #include "engine/prefetch.h"
@@ -114,6 +115,8 @@ static struct retry_cause *choose_cause(struct engine *e, const struct slot *s,
     if (c == NULL) {
         const struct record_group image = image_of(e, facts, cause, now);
         c = need_cause(e, q, &image);
+        if (c != NULL)
+            safe_titles_note(e, (struct group_subject){.slot = s}, facts, cause);
     } else if (group_widen(e, cause, match, &c->image)) {
         group_keep_texts(&c->image, &c->texts);
     }

@@ -19,6 +19,7 @@
 #include "model/content/path.h"
 #include "model/dialect/mapping.h"
 #include "model/metadata/envelope.h"
+#include "model/policy/alert.h"
 #include "wire/amqp1/native.h"
 
 #include <assert.h>
@@ -101,10 +102,19 @@ static struct mask finish_mask(struct collection *c, const struct message_view *
     return c->mask;
 }
 
+struct mask mask_of_mapped_errors(const struct engine *e, const struct message_view *m) {
+    struct collection c = {.engine = e};
+    (void)mask_queues_each(e, m, add_mapped_errors, &c);
+    return c.mask;
+}
+
 struct mask mask_compile(const struct engine *e, const struct message_view *m) {
-    if (!has_masks(e))
+    const bool is_alert = span_equal_str(m->queue, ALERTS_QUEUE);
+    if (!has_masks(e) && !is_alert)
         return (struct mask){0};
     struct collection c = {.engine = e};
+    if (is_alert) /* releases up to 0.11 stored the receiver's URL */
+        mask_add_entry(&c.mask, span_str("header.url"));
     (void)mask_queues_each(e, m, collect, &c);
     return finish_mask(&c, m);
 }

@@ -12,6 +12,9 @@ void mask_for_cause(struct engine *e, struct message_view *m);
 /* The masks that apply to the message; the caller releases them. engine/inspect/search/scan.c lists the members that they depend on. */
 struct mask mask_compile(const struct engine *e, const struct message_view *m);
 
+/* Hides nothing, but names the places from which the mappings of the message's queues read errors. The caller releases it. */
+struct mask mask_of_mapped_errors(const struct engine *e, const struct message_view *m);
+
 /* The hidden values of one message, which is read on first use. Starts as zeros. */
 struct masked_history {
     struct message_reader reader;

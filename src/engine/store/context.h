@@ -73,6 +73,8 @@ struct engine {
         uint64_t key; /* of the cause in progress, or 0 */
         struct letter_place after;
     } regroup;
+    /* causes/safe_titles.c */
+    struct safe_title *safe_titles; /* NULL until it is needed */
     /* candidates.c */
     struct span candidate_names[TRAIL_MAX];
     /* late_failure.c */

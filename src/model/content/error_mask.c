@@ -63,7 +63,7 @@ bool error_mask_is_error_name(struct span name) {
 }
 
 /* SmallRye writes the message of the cause to `dead-letter-cause`. */
-static bool names_error(struct span name) {
+bool error_mask_names_error(struct span name) {
     return error_mask_is_error_name(name) || strcasestr((const char *)name.p, "cause") != NULL ||
            strcasestr((const char *)name.p, "traceback") != NULL;
 }
@@ -74,7 +74,7 @@ static bool has_error_member(const struct json *v) {
     bool is_found = embedded != NULL && has_error_member(embedded);
     json_free(embedded);
     for (size_t i = 0; !is_found && i < json_count(v); i++)
-        is_found = (json_is(v, JSON_OBJECT) && names_error(json_name_at(v, i))) ||
+        is_found = (json_is(v, JSON_OBJECT) && error_mask_names_error(json_name_at(v, i))) ||
                    has_error_member(json_item(v, i));
     return is_found;
 }
@@ -86,7 +86,8 @@ bool error_mask_hides_header(const struct mask *mask, const struct json *headers
         if (at.is_match || at.open != 0)
             return true;
     }
-    return names_error(json_name_at(headers, i)) || has_error_member(json_member_at(headers, i));
+    return error_mask_names_error(json_name_at(headers, i)) ||
+           has_error_member(json_member_at(headers, i));
 }
 
 static bool has_framework_error(struct span payload) {

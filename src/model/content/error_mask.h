@@ -9,6 +9,8 @@ bool error_mask_write_trace(struct span trace, struct span error_class, struct b
 
 /* True for a name such as "x-exception-message". `name` ends with a NUL. */
 bool error_mask_is_error_name(struct span name);
+/* The same, and also for the names of causes and tracebacks. */
+bool error_mask_names_error(struct span name);
 /* True if member i of the headers may hold the text of an error. */
 bool error_mask_hides_header(const struct mask *mask, const struct json *headers, size_t i);
 /* True if the unmasked payload may hold one. */

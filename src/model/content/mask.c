@@ -192,8 +192,6 @@ static void note_doubled(struct redactor *hidden, struct span text, uint8_t quot
     buf_release(&doubled);
 }
 
-static void note_value(struct redactor *hidden, const struct json *v);
-
 /* Compressed data is left alone: each string could expand to the limit. */
 static void note_embedded(struct redactor *hidden, struct span text) {
     struct buf decoded = {.max = SIZE_MAX};
@@ -203,14 +201,14 @@ static void note_embedded(struct redactor *hidden, struct span text) {
         redactor_add(hidden, buf_span(&decoded));
     struct json *embedded = json_parse_container(text);
     if (embedded != NULL)
-        note_value(hidden, embedded);
+        mask_note_value(hidden, embedded);
     json_free(embedded);
     buf_release(&decoded);
 }
 
-static void note_value(struct redactor *hidden, const struct json *v) {
+void mask_note_value(struct redactor *hidden, const struct json *v) {
     for (size_t i = 0; i < json_count(v); i++)
-        note_value(hidden, json_item(v, i));
+        mask_note_value(hidden, json_item(v, i));
     struct buf bytes = {.max = SIZE_MAX};
     const struct json *binary = json_is(v, JSON_OBJECT) ? json_get(v, "base64") : NULL;
     if (json_is(v, JSON_STRING)) {
@@ -277,7 +275,7 @@ static void note_words(struct redactor *hidden, struct span text) {
         struct json *string =
             n > 0 ? json_parse_foreign(span_of(text.p + at, n), &(struct json_error){0}) : NULL;
         if (string != NULL) {
-            note_value(hidden, string);
+            mask_note_value(hidden, string);
             json_free(string);
             continue;
         }
@@ -382,7 +380,7 @@ static bool write_masked(const struct masking *k, const struct json *v, unsigned
     const struct path_state sum = states_sum(states_at(k, depth), k->paths->count);
     if (sum.is_match ||
         (sum.open != 0 && (depth == DEPTH_MAX || (v != k->opened && mask_may_embed_object(v))))) {
-        note_value(k->hidden, v);
+        mask_note_value(k->hidden, v);
         write_placeholder(k->out);
         return true;
     }
@@ -451,7 +449,7 @@ bool mask_headers(const struct mask *m, struct span headers, bool hides_summarie
 static void hide_layer(struct layers *c, size_t i, struct redactor *hidden) {
     const struct layer *last = content_last(c);
     if (last->root != NULL)
-        note_value(hidden, last->root);
+        mask_note_value(hidden, last->root);
     else if (last->text.n <= MASK_PAYLOAD_BYTES && last->text.p != NULL)
         note_words(hidden, last->text);
     for (size_t k = i; k + 1 < c->count; k++) /* a redactor does not decompress */

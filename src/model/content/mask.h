@@ -56,6 +56,9 @@ bool mask_content(const struct mask *m, struct layers *c, bool is_numbered,
 bool mask_headers(const struct mask *m, struct span headers, bool hides_summaries, struct buf *out,
                   struct redactor *hidden);
 
+/* Adds the strings and numbers of `v` to `hidden`, with the spellings in which errors quote them. */
+void mask_note_value(struct redactor *hidden, const struct json *v);
+
 /* True for a header in which a framework repeats the payload. */
 bool mask_is_summary(struct span name);
 /* True for a string that may be an encoded object, which may contain a masked field. */

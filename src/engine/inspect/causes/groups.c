@@ -6,6 +6,7 @@
 #include "engine/inspect/causes/group_rules.h"
 #include "engine/inspect/causes/group_search.h"
 #include "engine/inspect/causes/group_versions.h"
+#include "engine/inspect/causes/safe_titles.h"
 #include "engine/store/append.h"
 #include "engine/store/cause_status.h"
 #include "engine/store/damage.h"
@@ -214,6 +215,7 @@ void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
         ret->is_written |= group_widen(e, cause, match, &ret->image);
     } else {
         begin_group(e, now, q, facts, cause->key, ret);
+        safe_titles_note(e, subject, facts, cause);
         group_describe(e, cause, &ret->image);
         if (stays &&
             subject.died_at != now) /* otherwise the death dates the alert, in any format */

@@ -1,0 +1,145 @@
+#include "diagnosis/fingerprint/safe_title.h"
+
+#include "diagnosis/fingerprint/title.h"
+#include "model/content/error_mask.h"
+#include "model/schedule/definition.h"
+
+#define HIDDEN "*"
+
+enum { LINE_PREFIX_BYTES = 60 };
+
+struct values {
+    const struct failure_facts *facts;
+    struct span handler; /* its name alone */
+    struct redactor hidden;
+    struct buf short_values; /* those that a redactor ignores, each after its length */
+};
+
+/* -- the values of JSON ------------------------------------------------------------------------ */
+
+static bool has_first_line(struct span value, struct span text) {
+    const uint8_t *end = text.n > 0 ? memchr(text.p, '\n', text.n) : NULL;
+    text = span_cut_utf8(span_of(text.p, end != NULL ? (size_t)(end - text.p) : text.n),
+                         LINE_PREFIX_BYTES);
+    return text.n > 0 && value.n >= text.n && memmem(value.p, value.n, text.p, text.n) != NULL;
+}
+
+static bool is_the_error(const struct values *v, struct span value) {
+    return has_first_line(value, v->facts->error) || has_first_line(value, v->facts->detail) ||
+           span_equal(value, v->facts->error_class);
+}
+
+static void add_scalar(struct values *v, const struct json *value) {
+    struct buf text = {.max = SIZE_MAX};
+    if (json_is(value, JSON_STRING))
+        buf_add_span(&text, json_string(value));
+    else if (json_is(value, JSON_INTEGER) || json_is(value, JSON_REAL))
+        json_dump_exact(value, &text);
+    if (text.n > 0 && text.n < REDACT_BYTES_MIN) {
+        buf_add_byte(&v->short_values, (uint8_t)text.n);
+        buf_add_span(&v->short_values, buf_span(&text));
+    }
+    mask_note_value(&v->hidden, value);
+    buf_release(&text);
+}
+
+/* `may_be_error`: the value is in a place where frameworks record a failure. */
+static void add_values(struct values *v, const struct json *value, bool may_be_error) {
+    for (size_t i = 0; i < json_count(value); i++)
+        add_values(v, json_item(value, i),
+                   may_be_error || (json_is(value, JSON_OBJECT) &&
+                                    error_mask_names_error(json_name_at(value, i))));
+    const struct span text = json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+    struct json *embedded = text.n > 0 ? json_parse_container(text) : NULL;
+    const bool is_shown =
+        text.n > 0 && (span_equal(text, v->handler) || (may_be_error && is_the_error(v, text)));
+    if (embedded != NULL)
+        add_values(v, embedded, may_be_error);
+    else if (!is_shown && json_count(value) == 0)
+        add_scalar(v, value);
+    json_free(embedded);
+}
+
+static void add_headers(struct values *v, const struct failed_message *m) {
+    const struct json *headers = reader_headers(m->reader);
+    for (size_t i = 0; json_is(headers, JSON_OBJECT) && i < json_count(headers); i++) {
+        const struct span name = json_name_at(headers, i);
+        if (!span_equal_str(name, "task") && !span_equal_str(name, SCHEDULE_HEADER))
+            add_values(v, json_member_at(headers, i),
+                       error_mask_hides_header(m->mapped, headers, i));
+    }
+    redactor_add(&v->hidden, m->key);
+}
+
+/* -- hiding them ------------------------------------------------------------------------------- */
+
+static void overwrite_word(struct span word, struct buf *text) {
+    for (struct span found; (found = title_find_word(buf_span(text), word)).n > 0;)
+        memset(text->p + (found.p - text->p), ' ', found.n);
+}
+
+/* The fields of other formats have unknown bounds, so each word of the text counts if the payload has it. In a text, a short one must
+ * be a whole word. */
+static void overwrite_words_of(struct span payload, struct buf *text) {
+    const size_t part_bytes_min = content_is_unreadable(payload) ? 2 : REDACT_BYTES_MIN;
+    struct buf bytes = {.max = SIZE_MAX};
+    if (base64_decode(payload, &bytes) != OK)
+        buf_clear(&bytes);
+    for (size_t i = 0; i < payload.n; i++)
+        if (payload.p[i] != 0) /* as in UTF-16 */
+            buf_add_byte(&bytes, payload.p[i]);
+    for (size_t at = 0, n; at < text->n && bytes.n > 0; at += n + 1) {
+        for (n = 0; at + n < text->n && title_is_word_byte(text->p[at + n]);)
+            n++;
+        const struct span word = span_of(text->p + at, n);
+        if (n >= part_bytes_min ? memmem(bytes.p, bytes.n, word.p, n) != NULL
+                                : title_find_word(buf_span(&bytes), word).n > 0)
+            memset(text->p + at, ' ', n);
+    }
+    buf_release(&bytes);
+}
+
+static struct span hide_values(struct values *v, const struct layer *content, struct span text,
+                               struct buf *out) {
+    if (!redactor_replace(&v->hidden, text, HIDDEN, out))
+        buf_add_span(out, text);
+    for (size_t at = 0; at < v->short_values.n; at += 1U + v->short_values.p[at])
+        overwrite_word(span_of(v->short_values.p + at + 1, v->short_values.p[at]), out);
+    if (content->root == NULL)
+        overwrite_words_of(content->text, out);
+    return buf_span(out);
+}
+
+/* Of "task NAME" or "header.NAME=VALUE". */
+static struct span handler_name(struct span handler) {
+    const uint8_t *end = handler.n > 0 ? memchr(handler.p, '=', handler.n) : NULL;
+    const size_t start = span_starts_with(handler, TASK_LABEL) ? strlen(TASK_LABEL)
+                         : end != NULL                         ? (size_t)(end + 1 - handler.p)
+                                                               : 0;
+    return start > 0 ? span_of(handler.p + start, handler.n - start) : handler;
+}
+
+void safe_title_write(const struct failed_message *m, const struct failure_facts *facts,
+                      const struct failure_cause *cause, struct buf *out) {
+    const struct layers *layers = reader_content(m->reader);
+    const struct layer *content = content_last(layers);
+    struct values v = {
+        .facts = facts, .handler = handler_name(cause->handler), .short_values.max = SIZE_MAX};
+    struct buf message = {.max = SIZE_MAX}, fallback = {.max = SIZE_MAX};
+    struct failure_cause safe = {
+        .type = cause->type, .is_summary = cause->is_summary, .host = cause->host};
+    if (layers->error == NULL && (content->text.p != NULL || content->text.n == 0)) {
+        for (size_t i = 0; i < layers->count; i++)
+            add_values(&v, layers->layers[i].root, m->mapped->has_errors_in_payload);
+        add_headers(&v, m);
+        safe.message = hide_values(&v, content, cause->message, &message);
+        safe.fallback_title = hide_values(&v, content, cause->fallback_title, &fallback);
+    }
+    /* A binary format does not store its numbers as digits. */
+    cause_title(&safe, content->root == NULL && content_is_unreadable(content->text), out);
+    cause_title_add_host(&safe, out);
+    buf_release(&fallback);
+    buf_release(&message);
+    buf_release(&v.short_values);
+    redactor_release(&v.hidden);
+}
