@@ -294,7 +294,7 @@ subdir('bench')
 # For tests/lib/preload.py. They replace functions of libc, so they are built without the project's flags.
 preloads = []
 foreach source : files('tests/crash/fail_fdatasync.c', 'tests/lib/bad_disk.c', 'tests/lib/hung_disk.c', 'tests/lib/slow_disk.c',
-  'tests/lib/hung_resolver.c', 'tests/lib/fault.c', 'tests/lib/interrupt_step.c',
+  'tests/lib/hung_resolver.c', 'tests/lib/fault.c', 'tests/lib/interrupt_step.c', 'tests/lib/no_hard_links.c',
   'tests/lib/cold_disk.c', 'tests/lib/count_inflate.c', 'tests/pubsub/hold_fdatasync.c')
   preloads += custom_target(input: source, output: '@BASENAME@.so', build_by_default: true,
     command: [cc.cmd_array(), '-shared', '-fPIC', '-o', '@OUTPUT@', '@INPUT@', '-ldl'])

@@ -85,13 +85,30 @@ int generations_manifest(const struct generations *g, size_t index, struct backu
 
 /* -- writing ----------------------------------------------------------------------------------- */
 
-/* The manifest is copied, so that damage to one does not affect another generation. */
+static int copy_segment(int from, int to, const struct backup *b, uint64_t number) {
+    char name[BACKUP_NAME_BYTES];
+    backup_segment_name(name, number);
+    int file = file_create(to, name);
+    if (file < 0)
+        return file;
+    int e = backup_segment_read(from, number, backup_segment_bytes(b, number), file_write, &file);
+    if (e == 0 && fdatasync(file) != 0)
+        e = -errno;
+    close(file);
+    return e;
+}
+
+/* The manifest is copied, so that damage to one does not affect another generation. An undo point needs no option, so it must also
+ * work without hard links. */
 static int populate(int from, int to, const struct backup *b) {
     for (uint64_t number = b->first_segment; number <= b->last_segment; number++) {
         char name[BACKUP_NAME_BYTES];
         backup_segment_name(name, number);
-        if (linkat(from, name, to, name, 0) != 0)
-            return -errno;
+        int e = linkat(from, name, to, name, 0) != 0 ? -errno : 0;
+        if ((e == -EPERM || e == -EOPNOTSUPP) && b->before[0] != '\0')
+            e = copy_segment(from, to, b, number);
+        if (e < 0)
+            return e;
     }
     return backup_manifest_write(to, BACKUP_FILE, b);
 }

@@ -63,7 +63,7 @@ static bool read_lineage(const struct json *v, struct backup *b) {
 }
 
 bool backup_read(const struct json *v, struct backup *ret) {
-    uint64_t version = BACKUP_VERSION, at, replayed_at = 0;
+    uint64_t version = BACKUP_VERSION, at, replayed_at = 0, kept_until = 0;
     struct backup b = {0};
     bool is_good = (json_get(v, "nixie_backup") == NULL ||
                     read_number(v, "nixie_backup", BACKUP_VERSION, &version)) &&
@@ -75,6 +75,7 @@ bool backup_read(const struct json *v, struct backup *ret) {
                    b.last_segment_bytes > 0;
     if (!is_good || !read_lineage(v, &b) ||
         !read_optional_number(v, "replayed_at_ms", &replayed_at) ||
+        !read_optional_number(v, "kept_until_ms", &kept_until) ||
         !read_optional_number(v, "unreplayed_from", &b.unreplayed_from) ||
         !read_optional_number(v, "next_audit_entry", &b.next_audit))
         return false;
@@ -83,6 +84,7 @@ bool backup_read(const struct json *v, struct backup *ret) {
         memcpy(b.before, json_string(before).p, json_string(before).n);
     b.at = (int64_t)at;
     b.replayed_at = (int64_t)replayed_at;
+    b.kept_until = (int64_t)kept_until;
     *ret = b;
     return true;
 }
@@ -116,6 +118,8 @@ void backup_write(const struct backup *b, struct buf *out) {
         member_put_number(&w, "next_audit_entry", b->next_audit);
     if (b->before[0] != '\0')
         member_put_text(&w, "before", span_str(b->before));
+    if (b->kept_until != 0)
+        member_put_number(&w, "kept_until_ms", (uint64_t)b->kept_until);
     json_end(&w, '}');
     buf_add_byte(out, '\n');
 }

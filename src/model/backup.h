@@ -29,6 +29,7 @@ struct backup {
     uint64_t next_audit; /* audit entries from this number on are newer than the backup */
     /* Only in an undo point (backup/undo_points.h): the action that follows it, such as "purge of orders". */
     char before[BACKUP_BEFORE_BYTES];
+    int64_t kept_until; /* of such a point; 0 if only a follower's --keep decides */
 };
 
 /* False: that is none, or makes no sense. */

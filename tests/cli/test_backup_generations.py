@@ -57,9 +57,10 @@ def test_generations_outlive_compaction_and_rotate(server, folder, tmp_path):
 
     keep(server, folder, 3)
     generations = listed(folder)
-    assert len(generations) == 3 and generations[0] == second and not first.exists()
+    assert len(generations) == 4 and generations[0] == second and not first.exists()
+    assert json.loads((generations[1] / "backup.json").read_text())["before"] == "gap with the deletion of q"
     backup(server, folder)
-    assert listed(folder)[:3] == generations, "a run without --keep deletes none"
+    assert listed(folder)[:4] == generations, "a run without --keep deletes none"
 
 
 def test_a_failed_run_deletes_no_generation(server, folder, tmp_path):

@@ -1,4 +1,4 @@
-"""With --keep, a follower saves the state from just before a purge, a deletion or a seek."""
+"""A backup saves the state from just before a purge, a deletion or a seek."""
 import json
 import signal
 from collections.abc import Callable
@@ -10,10 +10,12 @@ import pytest
 from lib import runbook
 from lib.client import T0, Client, at
 from lib.follower import Follower
+from lib.preload import preload
 from lib.server import run
-from lib.storage import SMALL, compact_past, fill, restore, server_env
+from lib.storage import SMALL, backup, compact_past, fill, restore, server_env
 
 HOUR = 3600
+DAY = 24 * HOUR
 
 
 @pytest.fixture
@@ -221,9 +223,78 @@ def test_the_deletion_of_an_empty_queue_saves_nothing(server, follower):
     assert undo_points(follower) == []
 
 
-def test_nothing_is_saved_without_keep(server, tmp_path):
+def test_a_follower_without_options_keeps_a_point_for_a_day(server, tmp_path):
+    client = Client(server)
     with Follower(f"http://127.0.0.1:{server.port}", tmp_path / "backup") as follower:
         follower.catch_up(server)
-        delete(Client(server), "other")
+        fill(server, "orders", 300)
+        delete(client)
+        compact_past(server, 4)
         follower.catch_up(server)
-    assert generations(follower.folder) == []
+        for seconds, expected in (DAY - HOUR, [300]), (DAY, []):
+            entry = follower.manifest()["audit_entry"]
+            client.get("/queues", now=at(seconds))
+            follower.wait(lambda entry=entry: follower.manifest()["audit_entry"] > entry)
+            assert [exported(point) for point in generations(follower.folder)] == expected
+
+
+# -- single runs ----------------------------------------------------------------------------------------------------------
+
+
+def run_at(server, folder: Path, seconds: int, *options) -> list[dict[str, Any]]:
+    """Makes a backup at that server time, and returns the folder's undo points."""
+    Client(server).get("/queues", now=at(seconds))
+    done = run("backup", folder, *options, env=server_env(server))
+    assert done.returncode == 0, done
+    return [item for item in generations(folder) if "before" in item]
+
+
+@pytest.mark.parametrize("options", [("--then", "true"), ("--keep", 2)], ids=["hourly job", "keep"])
+@pytest.mark.parametrize(("mistake", "name"), [(delete, "deletion"), (purge, "purge"), (seek, "seek"), (purge_letters, "purge")])
+def test_a_single_run_keeps_the_last_message_before_a_mistake_for_a_day(server, tmp_path, mistake, name, options):
+    folder = tmp_path / "backup"
+    fill(server, "orders", 10)
+    backup(server, folder)
+    fill(server, "orders", 20)
+    mistake(Client(server))
+    [point] = run_at(server, folder, HOUR, *options)
+    assert point["before"] == f"{name} of orders"
+    compact_past(server, 2)
+    for seconds in 2 * HOUR, 3 * HOUR, DAY:
+        assert run_at(server, folder, seconds, *options) == [point]
+    assert exported(point) == 30 and "ok" in restore(point["path"]).splitlines()
+    assert run_at(server, folder, DAY + HOUR, *options) == []
+
+
+def test_each_mistake_between_two_runs_has_its_point(server, tmp_path):
+    backup(server, tmp_path / "backup")
+    for count in 10, 20:
+        fill(server, "orders", count)
+        purge(Client(server))
+    assert [exported(point) for point in run_at(server, tmp_path / "backup", HOUR)] == [10, 20]
+
+
+def test_a_late_run_after_compaction_keeps_the_previous_backup_for_a_day(server, tmp_path):
+    folder = tmp_path / "backup"
+    fill(server, "orders", 300)
+    backup(server, folder)
+    delete(Client(server))
+    compact_past(server, 4)
+    [point] = run_at(server, folder, 7 * DAY)
+    assert run_at(server, folder, 8 * DAY - 1) == [point] and (point["before"], exported(point)) == ("gap with the deletion of orders", 300)
+    assert run_at(server, folder, 8 * DAY) == []
+
+
+def test_a_single_run_with_keep_1_saves_no_point(server, tmp_path):
+    backup(server, tmp_path / "backup")
+    delete(Client(server), "other")
+    assert run_at(server, tmp_path / "backup", HOUR, "--keep", 1) == []
+
+
+def test_a_point_needs_no_hard_links(server, tmp_path):
+    fill(server, "orders", 300)
+    backup(server, tmp_path / "backup")
+    delete(Client(server))
+    run("backup", tmp_path / "backup", env={**server_env(server), **preload("no_hard_links")}).check_returncode()
+    [point] = generations(tmp_path / "backup")
+    assert exported(point) == 300 and {path.stat().st_nlink for path in Path(point["path"]).iterdir()} == {1}

@@ -40,6 +40,8 @@ static int backup_to_folder(struct source *source, const char *path, size_t keep
                             const char *command) {
     struct folder f;
     int code = folder_open(&f, source, path, keep_count);
+    f.saves_undo_points = keep_count != 1;
+    f.undo_ms = UNDO_PERIOD_MS;
     /* Even with an unusable folder, because any step may fail or hang in every run. */
     if (is_upload(command)) {
         folder_name(&f, source->upload);
@@ -78,8 +80,7 @@ static const struct option_spec options[] = {
     {.name = "follow",
      .flag = &follows,
      .help =
-         "keep running, and copy new writes twice a second; with --keep, add a generation every hour "
-         "and before each bulk removal or seek"},
+         "keep running, and copy new writes twice a second; with --keep, add a generation every hour"},
     {.name = "list",
      .flag = &is_list,
      .help = "list the backups in the folder instead of creating one"},
@@ -140,6 +141,8 @@ const struct command backup_command = {
         "it checks only their checksums, warns, and keeps the last verified backup too.\n"
         "Backups into the same folder are incremental, and a failed or interrupted run leaves the previous\n"
         "backup intact. - writes a tar archive to standard output.\n"
+        "The folder keeps the state from before each purge or other bulk removal for a day. With --follow --keep N, it\n"
+        "does so for N hours. A single run with --keep 1 saves no such state.\n"
         "Once a backup has run with a --then other than `true`, only such backups satisfy the server's backup-interval.\n"
         "--follow waits out outages and a full disk. It stops if its first copy fails, it is refused, or it finds another log.\n"
         "nixie restore creates a data directory from a backup, and nixie export --from extracts one queue.\n",

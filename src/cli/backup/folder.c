@@ -254,12 +254,23 @@ static void report_kept(const struct folder *f, size_t index, const char *reason
               f->generations.items[index].name, reason);
 }
 
+/* An undo point and an ordinary generation do not stand for each other, because they are deleted by different rules. */
+static bool has_generation(const struct generations *g, const struct backup *wanted) {
+    struct backup b;
+    for (size_t i = g->count;
+         i > 0 && generations_manifest(g, i - 1, &b) == 0 && backup_end(&b) >= backup_end(wanted);
+         i--)
+        if (backup_is_same(&b, wanted) && (b.before[0] == '\0') == (wanted->before[0] == '\0'))
+            return true;
+    return false;
+}
+
 /* The previous backup is not a generation yet if its run had no --keep, or was interrupted. */
 static int preserve_previous(struct folder *f, const struct verifier *v,
                              const struct backup *next) {
     const struct source *s = f->source;
     struct generations *g = &f->generations;
-    struct backup newest, kept = f->previous;
+    const struct backup kept = f->previous;
     if (kept.last_segment == 0)
         return -1;
     const char *reason = NULL;
@@ -267,9 +278,7 @@ static int preserve_previous(struct folder *f, const struct verifier *v,
         reason = FOR_REPAIR;
     else if (backup_is_verified(&kept) && !backup_is_verified(next))
         reason = AS_LAST_VERIFIED;
-    if (((f->keep < 2 || s->follows) && reason == NULL) ||
-        (g->count > 0 && generations_manifest(g, g->count - 1, &newest) == 0 &&
-         backup_is_same(&newest, &kept)))
+    if (((f->keep < 2 || s->follows) && reason == NULL) || has_generation(g, &kept))
         return -1;
     int e = generations_add(g, &kept);
     if (e == -ENOENT)
@@ -303,7 +312,13 @@ static bool is_undo_point(const struct generations *g, size_t index, struct back
     return generations_manifest(g, index, ret) == 0 && ret->before[0] != '\0';
 }
 
-/* An undo point stays for `keep` hours, and while there is an ordinary generation from before it. */
+static bool is_point_needed(const struct folder *f, const struct backup *point) {
+    return point->kept_until != 0
+               ? f->previous.at < point->kept_until
+               : f->previous.at - point->at < (int64_t)f->keep * GENERATION_PERIOD_MS;
+}
+
+/* An undo point stays for its period, and while there is an ordinary generation from before it. */
 static int rotate_generations(struct folder *f, const struct verifier *v) {
     struct generations *g = &f->generations;
     struct backup b;
@@ -319,7 +334,7 @@ static int rotate_generations(struct folder *f, const struct verifier *v) {
         const char *reason = g->items[i].number == last_verified ? AS_LAST_VERIFIED : NULL;
         if (is_needed_for_repair(f, v, i))
             reason = FOR_REPAIR;
-        if (is_point && f->previous.at - b.at < (int64_t)f->keep * GENERATION_PERIOD_MS)
+        if (is_point && is_point_needed(f, &b))
             i++;
         else if (reason != NULL)
             report_kept(f, i++, reason);
@@ -329,8 +344,22 @@ static int rotate_generations(struct folder *f, const struct verifier *v) {
     return check_generation(f, e);
 }
 
-/* Removes one of the last hour's undo points if there are too many. */
-static int thin_undo_points(struct folder *f) {
+/* Needs no replay, because B7 and B8 keep ordinary generations. So it can precede a copy, which may need the space. */
+int folder_expire_undo_points(struct folder *f) {
+    const struct backup *old = &f->previous, *log = &f->source->log;
+    struct generations *g = &f->generations;
+    if (old->last_segment == 0 || old->log_id != log->log_id || old->generation != log->generation)
+        return -1;
+    struct backup b;
+    int e = 0;
+    for (size_t i = g->count; e == 0 && i > 0 && is_undo_point(g, i - 1, &b); i--)
+        if (b.kept_until != 0 && b.kept_until <= log->at)
+            e = generations_remove(g, i - 1);
+    return check_generation(f, e);
+}
+
+/* Removes one of the undo points of the hour before `now` if there are too many. */
+static int thin_undo_points(struct folder *f, int64_t now) {
     enum { COUNT = UNDO_POINTS_MAX + 1 };
     struct generations *g = &f->generations;
     struct backup points[COUNT];
@@ -338,7 +367,7 @@ static int thin_undo_points(struct folder *f) {
     for (size_t i = g->count; i > 0 && missing > 0; i--) {
         if (!is_undo_point(g, i - 1, &points[missing - 1]))
             continue;
-        if (llabs(f->previous.at - points[missing - 1].at) >= GENERATION_PERIOD_MS)
+        if (llabs(now - points[missing - 1].at) >= GENERATION_PERIOD_MS)
             break;
         indexes[--missing] = i - 1;
     }
@@ -346,11 +375,13 @@ static int thin_undo_points(struct folder *f) {
                        : generations_remove(g, indexes[undo_points_least_useful(points, COUNT)]);
 }
 
-int folder_save_undo_point(struct folder *f, const char action[static BACKUP_BEFORE_BYTES]) {
+/* Its period begins now, because a run may come long after the removal. */
+static int save_undo_point(struct folder *f, struct backup point,
+                           const char action[static BACKUP_BEFORE_BYTES]) {
     struct generations *g = &f->generations;
-    struct backup point = f->previous, newest;
     memcpy(point.before, action, sizeof point.before);
-    if (g->count > 0 && is_undo_point(g, g->count - 1, &newest) && backup_is_same(&newest, &point))
+    point.kept_until = f->undo_ms != 0 ? f->source->log.at + f->undo_ms : 0;
+    if (has_generation(g, &point))
         return -1; /* an interrupted run has saved it */
     const int e = generations_add(g, &point);
     if (e == -ENOENT) {
@@ -363,7 +394,59 @@ int folder_save_undo_point(struct folder *f, const char action[static BACKUP_BEF
         return check_generation(f, e);
     cli_note(f->source->cli, "%s/%s: saved from before the %s", f->path,
              g->items[g->count - 1].name, action);
-    return check_generation(f, thin_undo_points(f));
+    return check_generation(f, thin_undo_points(f, point.at));
+}
+
+int folder_save_undo_point(struct folder *f, const char action[static BACKUP_BEFORE_BYTES]) {
+    return save_undo_point(f, f->previous, action);
+}
+
+struct backup folder_extended_to(const struct folder *f, const struct backup *point) {
+    struct backup b = f->previous;
+    if (backup_end(point) > backup_end(&b)) {
+        b.last_segment = point->last_segment;
+        b.last_segment_bytes = point->last_segment_bytes;
+        b.id = point->id;
+        b.anchor = point->anchor;
+    }
+    b.at = MAX(b.at, MIN(point->at, f->source->log.at));
+    b.next_audit = point->next_audit;
+    return b;
+}
+
+/* True if the server has compacted the end of the previous backup, so that the folder lacks a part of the log. */
+static bool has_gap(const struct folder *f) {
+    return f->previous.last_segment < f->source->log.first_segment;
+}
+
+/* The previous backup is the nearest state that is known to restore. Its name must not promise more. */
+static int save_before_gap(struct folder *f, const char *action) {
+    char name[BACKUP_BEFORE_BYTES];
+    (void)snprintf(name, sizeof name, "gap with the %.*s", LIMIT_QUEUE_NAME + 16, action);
+    cli_error(
+        f->source->cli,
+        "warning: the server has compacted its log since the previous backup, so the messages that arrived between that and the %s may be lost",
+        action);
+    return folder_save_undo_point(f, name);
+}
+
+/* Saves the points that a complete copy has found after the previous backup. */
+static int save_found_points(struct folder *f, const struct undo_points *found) {
+    if (!f->saves_undo_points || f->previous.last_segment == 0 || found == NULL ||
+        found->count == 0)
+        return -1;
+    if (has_gap(f))
+        return save_before_gap(f, found->items[0].before);
+    int code = -1;
+    for (const struct backup *p = found->items; code == -1 && p < found->items + found->count;
+         p++) {
+        struct backup point = folder_extended_to(f, p);
+        point.unreplayed_from = f->source->log.unreplayed_from < backup_end(&point)
+                                    ? f->source->log.unreplayed_from
+                                    : 0;
+        code = save_undo_point(f, point, p->before);
+    }
+    return code;
 }
 
 /* -- a run ----------------------------------------------------------------------------------- */
@@ -375,9 +458,11 @@ static int copy_snapshot(void *ctx) {
     f->source->verifier->ancestor_at = f->previous.at;
     f->source->verifier->audited_id = f->previous.audited_id;
     f->source->verifier->undo.first_new = f->previous.next_audit;
-    f->source->verifier->undo.is_out_of_order = true;
+    f->source->verifier->undo.is_out_of_order = has_gap(f) || f->previous.next_audit == 0;
     f->source->verifier->undo.since = f->previous.at;
     int code = f->is_same_history ? -1 : check_lineage(f);
+    if (code == -1)
+        code = folder_expire_undo_points(f);
     if (code == -1 && f->owns_leftovers && !backup_is_held(f->dir))
         (void)directory_visit(f->dir, remove_useless_leftover, f);
     for (uint64_t number = log->first_segment; code == -1 && number <= log->last_segment;
@@ -388,8 +473,11 @@ static int copy_snapshot(void *ctx) {
     return code;
 }
 
-int folder_install(struct folder *f, const struct verifier *v, const struct backup *next) {
+static int install(struct folder *f, const struct verifier *v, const struct backup *next,
+                   const struct undo_points *found) {
     int code = preserve_previous(f, v, next);
+    if (code < 0)
+        code = save_found_points(f, found);
     if (code < 0)
         code = folder_set_manifest(f, next);
     if (code >= 0)
@@ -398,22 +486,15 @@ int folder_install(struct folder *f, const struct verifier *v, const struct back
     return f->keep > 0 ? rotate_generations(f, v) : -1;
 }
 
+int folder_install(struct folder *f, const struct verifier *v, const struct backup *next) {
+    return install(f, v, next, NULL);
+}
+
 int folder_record(struct folder *f) {
     struct backup next = f->previous;
     next.audit_entry = source_record(f->source, &next);
     next.audited_id = next.id;
     return next.audit_entry != 0 ? folder_set_manifest(f, &next) : -1;
-}
-
-/* The log from between the two backups may be gone, so the previous one is the nearest. Its name must not promise more. */
-static int save_before_gap(struct folder *f, const char *action) {
-    char name[BACKUP_BEFORE_BYTES];
-    (void)snprintf(name, sizeof name, "gap with the %.*s", LIMIT_QUEUE_NAME + 16, action);
-    cli_error(
-        f->source->cli,
-        "warning: the follower was behind at the %s, so the messages that arrived just before it may be lost",
-        action);
-    return folder_save_undo_point(f, name);
 }
 
 static int commit(struct folder *f) {
@@ -427,11 +508,7 @@ static int commit(struct folder *f) {
     next.at = next.replayed_at = s->log.at;
     next.unreplayed_from = s->log.unreplayed_from;
     next.next_audit = s->log.next_audit;
-    const struct undo_points *missed = &s->verifier->undo;
-    const int code = f->saves_undo_points && f->previous.last_segment != 0 && missed->count > 0
-                         ? save_before_gap(f, missed->items[0].before)
-                         : -1;
-    return code >= 0 ? code : folder_install(f, s->verifier, &next);
+    return install(f, s->verifier, &next, &s->verifier->undo);
 }
 
 static bool is_expected(const struct folder *f, const char *name) {

@@ -8,6 +8,7 @@
 #include <limits.h>
 
 #define GENERATION_PERIOD_MS (60 * 60 * 1000) /* of a follower */
+#define UNDO_PERIOD_MS (24 * 60 * 60 * 1000)
 
 struct folder {
     struct source *source;
@@ -15,6 +16,7 @@ struct folder {
     int dir;
     size_t keep; /* the number of generations; 0 = they are left alone */
     bool saves_undo_points;
+    int64_t undo_ms; /* how long a new undo point stays at least; 0 = `keep` hours */
     struct generations generations;
     struct backup previous; /* the manifest; zeros when no backup was finished */
     bool has_leftovers;     /* a reader prevented the deletion of segments */
@@ -43,6 +45,10 @@ int folder_copy(struct folder *f);
 int folder_install(struct folder *f, const struct verifier *v, const struct backup *next);
 /* Saves the current backup as the undo point from before `action`. */
 int folder_save_undo_point(struct folder *f, const char action[static BACKUP_BEFORE_BYTES]);
+/* The current backup, extended to a point that a verifier has found in the folder's segments. */
+struct backup folder_extended_to(const struct folder *f, const struct backup *point);
+/* Deletes the undo points whose time is over, unless an ordinary generation follows them: --keep rotates those. */
+int folder_expire_undo_points(struct folder *f);
 /* Replaces only the manifest. */
 int folder_set_manifest(struct folder *f, const struct backup *next);
 /* Deletes the segments that the manifest omits. */

@@ -145,7 +145,9 @@ static int report(struct follower *w) {
     if (!is_period_over(w->recorded_at, current.at))
         return -1;
     const uint64_t entry = f->previous.audit_entry;
-    const int code = folder_record(f);
+    int code = folder_expire_undo_points(f);
+    if (code == -1)
+        code = folder_record(f);
     const bool is_recorded = f->previous.audit_entry != entry;
     w->recorded_at = is_recorded ? current.at : current.at - PERIOD_MS + RETRY_MAX_MS;
     return code;
@@ -287,10 +289,13 @@ static int follow_tail(struct follower *w) {
 /* Lasts until an error other than an outage. */
 static int run_session(struct follower *w) {
     int code = folder_open(&w->folder, w->source, w->path, 0);
-    w->folder.saves_undo_points = w->keep > 0;
+    w->folder.saves_undo_points = true;
+    w->folder.undo_ms = w->keep > 0 ? 0 : UNDO_PERIOD_MS;
     w->first_needed = 0;
     if (code == -1)
         code = announce(w);
+    if (code == -1) /* they may be what fills the disk */
+        code = folder_expire_undo_points(&w->folder);
     /* Only a complete run can find that this program is no longer older than the log. */
     w->needs_copy |= !backup_is_verified(&w->folder.previous);
     if (code == -1 && (w->needs_copy || !tail_open(&w->tail, &w->folder) || w->tail.found_damage)) {

@@ -156,17 +156,9 @@ static int save_undo_points(struct tail *t) {
     struct folder *f = t->folder;
     struct undo_points *u = &t->verifier->undo;
     int code = -1;
-    for (size_t i = 0; code == -1 && f->saves_undo_points && i < u->count; i++) {
+    for (size_t i = 0; code == -1 && i < u->count; i++) {
         const struct backup *point = &u->items[i];
-        struct backup next = f->previous;
-        if (backup_end(point) > backup_end(&next)) {
-            next.last_segment = point->last_segment;
-            next.last_segment_bytes = point->last_segment_bytes;
-            next.id = point->id;
-            next.anchor = point->anchor;
-        }
-        next.at = MAX(next.at, MIN(point->at, f->source->log.at));
-        next.next_audit = point->next_audit;
+        const struct backup next = folder_extended_to(f, point);
         code = folder_set_manifest(f, &next);
         if (code == -1)
             code = folder_save_undo_point(f, point->before);
