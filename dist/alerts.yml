@@ -200,7 +200,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }}: the retention of restored data is still on hold'
+          summary: '{{ $labels.instance }}: a restored server still holds its retention, sources or webhooks'
           runbook_url: 'docs/runbook.md#nixierestorehold'
       - alert: NixieDataDamaged
         expr: 'nixie_damaged_messages > 0 or nixie_damaged_records > 0'

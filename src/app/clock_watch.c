@@ -55,6 +55,12 @@ static void log_changes(struct clock_watch *w, const struct service *s) {
             "withheld until `nixie clock release`");
     else if (!now.is_restored && w->logged.is_restored)
         log_info("the retention of restored data was released");
+    if (now.holds_outbound && !w->logged.holds_outbound)
+        log_warn(
+            "this data was restored or salvaged: no source or webhook runs until `nixie clock release`; "
+            "do not release a rehearsal, because it would take messages from the original's brokers");
+    else if (!now.holds_outbound && w->logged.holds_outbound)
+        log_info("sources and webhooks were released");
     w->logged = now;
     w->times_back = s->clock.times_back;
 }

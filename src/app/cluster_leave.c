@@ -1,7 +1,10 @@
 /* `nixie cluster leave DIR`: converts a stopped node's data directory into a standalone server's. Needs no Kafka. */
 #include "app/recover.h"
+#include "app/restore_copy.h"
 #include "app/serve.h"
+#include "app/switchover.h"
 #include "backup/bounded_io.h"
+#include "base/clock.h"
 #include "base/help_text.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
@@ -10,8 +13,10 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 static const char help[] =
     "usage: nixie cluster leave DIR [--dry-run]\n\n"
@@ -54,9 +59,25 @@ static const char *find_end(struct log_config *config, struct node *saved) {
     return NULL;
 }
 
+/* The cluster may have issued ids and leases after the copy that this directory was restored from. Returns 0 or -errno. */
+static int fork_if_restored(const char *path, struct engine *engine, struct log *log) {
+    char marker[PATH_MAX + sizeof DATA_RESTORED_NODE_FILE];
+    snprintf(marker, sizeof marker, "%s/" DATA_RESTORED_NODE_FILE, path);
+    if (access(marker, F_OK) != 0)
+        return errno == ENOENT ? 0 : -errno;
+    fork_restored_copy(engine, log);
+    while (log_batch_take(log)) {
+        const enum err e = log_batch_write(log);
+        if (e != OK)
+            return e == ERR_DISK_FULL ? -ENOSPC : -EIO;
+        log_batch_done(log);
+    }
+    return unlink(marker) == 0 ? 0 : -errno;
+}
+
 static int convert(const char *path, const struct log_config *config,
                    const struct judge *checkpoint, bool is_dry_run) {
-    struct engine *engine = engine_new(1);
+    struct engine *engine = engine_new((uint64_t)clock_now_ms()); /* seeds a new generation */
     struct log *log = NULL;
     struct log_findings findings;
     struct log_trouble error;
@@ -65,6 +86,8 @@ static int convert(const char *path, const struct log_config *config,
         status = fail(path, error.text);
     } else if (!is_dry_run) {
         int e = log_tail_sync(config, checkpoint->end, config->end);
+        if (e == 0)
+            e = fork_if_restored(path, engine, log);
         if (e == 0)
             e = files_leave(config);
         status = e < 0 ? fail(path, strerror(-e)) : 0;

@@ -7,6 +7,7 @@
 #include "backup/verifier.h"
 #include "base/clock.h"
 #include "base/help_text.h"
+#include "cli/cli.h"
 #include "cli/when.h"
 #include "engine/lineage.h"
 #include "engine/upkeep.h"
@@ -18,9 +19,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static bool fail(const char *path, const char *reason) {
+static int fail(const char *path, const char *reason) {
     fprintf(stderr, "nixie restore: %s: %s\n", path, reason);
-    return false;
+    return CLI_FAILED;
 }
 
 static void print_snapshot_time(const struct backup *b) {
@@ -74,18 +75,18 @@ static void copy_piece(void *ctx, uint64_t position, struct span piece) {
 }
 
 /* One pass verifies the backup, copies it, and leaves its state in the staging's engine. */
-static bool copy_backup(int dir, struct backup *b, struct staging *to) {
+static enum check_result copy_backup(int dir, struct backup *b, struct staging *to) {
     struct copy c = {.to = to, .segment_bytes = b->segment_bytes, .file.fd = -1, .previous.fd = -1};
     struct verifier *v = verifier_new(b);
     engine_free(v->engine);
     v->engine = staging_new_engine(to);
     v->copy = copy_piece;
     v->copy_ctx = &c;
-    const bool is_usable = verify(v, dir, b) != CHECK_UNUSABLE;
+    const enum check_result result = verify(v, dir, b);
     v->engine = NULL;
     verifier_free(v);
     c.has_failed |= !staging_file_close(&c.previous);
-    return staging_file_close(&c.file) && is_usable && !c.has_failed;
+    return staging_file_close(&c.file) && !c.has_failed ? result : CHECK_UNUSABLE;
 }
 
 static bool is_intact(int dir, struct backup *b) {
@@ -95,9 +96,10 @@ static bool is_intact(int dir, struct backup *b) {
     return result == CHECK_INTACT;
 }
 
-static bool restore(int dir, struct backup *b, struct staging *to) {
-    if (!copy_backup(dir, b, to) || !staging_continue_log(to, b->segment_bytes, backup_end(b)))
-        return false;
+static enum check_result restore(int dir, struct backup *b, struct staging *to) {
+    const enum check_result copied = copy_backup(dir, b, to);
+    if (copied == CHECK_UNUSABLE || !staging_continue_log(to, b->segment_bytes, backup_end(b)))
+        return CHECK_UNUSABLE;
     char at[TIME_TEXT_SIZE], result[64 + TIME_TEXT_SIZE];
     time_format(b->at, at);
     snprintf(result, sizeof result, "restored from the backup of %s UTC", at);
@@ -106,43 +108,58 @@ static bool restore(int dir, struct backup *b, struct staging *to) {
                                       .target = b->id,
                                       .actor = span_str("nixie"),
                                       .result = span_str(result)};
-    engine_fork(to->engine, &entry, b->at);
+    const bool replaces = to->source_id != NULL;
+    engine_fork(to->engine, &entry,
+                (struct fork_options){
+                    .backup_at = b->at, .holds_retention = true, .holds_outbound = !replaces});
     if (!staging_commit(to))
-        return false;
-    printf("restored to %s: a server can start on it; for a rehearsal, pass --outbound off\n",
-           to->path);
-    return true;
+        return CHECK_UNUSABLE;
+    printf("restored to %s: a server can start on it; %s until `nixie clock release`\n", to->path,
+           replaces ? "none of its data expires"
+                    : "it runs no source or webhook, and none of its data expires,");
+    return copied;
 }
 
-/* `to` is NULL to verify only. */
-static bool read_backup(const char *from, struct staging *to) {
+static int exit_status(enum check_result result) {
+    if (result == CHECK_DATA_DAMAGED)
+        fprintf(
+            stderr,
+            "nixie restore: the messages with damaged data were restored without their content\n");
+    return result == CHECK_INTACT         ? CLI_DONE
+           : result == CHECK_DATA_DAMAGED ? CLI_PARTLY
+                                          : CLI_FAILED;
+}
+
+/* `to` is NULL to verify only. Returns the exit status, like the functions below. */
+static int read_backup(const char *from, struct staging *to) {
     int dir = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return fail(from, strerror(errno));
     struct backup b;
-    bool is_ok;
+    int status;
     int e = backup_manifest_hold(dir, &b);
     if (e == -ENOENT && to != NULL && to->source_id != NULL && is_data_directory(dir))
-        is_ok = restore_copy(dir, from, to);
+        status = exit_status(restore_copy(dir, from, to));
     else if (e == -ENOENT || e == -EBADMSG)
-        is_ok = fail(from, "is not a finished backup: it has no valid " BACKUP_FILE);
+        status = fail(from, "is not a finished backup: it has no valid " BACKUP_FILE);
     else if (e < 0)
-        is_ok = fail(from, strerror(-e));
+        status = fail(from, strerror(-e));
     else if (to == NULL)
-        is_ok = is_intact(dir, &b);
+        status = is_intact(dir, &b) ? CLI_DONE : CLI_FAILED;
     else
-        is_ok = restore(dir, &b, to);
+        status = exit_status(restore(dir, &b, to));
     close(dir);
-    return is_ok;
+    return status;
 }
 
-static bool run(const char *from, const char *to) {
+static int run(const char *from, const char *to) {
     if (to == NULL)
         return read_backup(from, NULL);
     struct staging staging;
-    bool is_ok = staging_begin(&staging, "restore", to) && read_backup(from, &staging);
+    const int status =
+        staging_begin(&staging, "restore", to) ? read_backup(from, &staging) : CLI_FAILED;
     staging_release(&staging);
-    return is_ok;
+    return status;
 }
 
 static bool is_at(const struct stat *file, const char *path) {
@@ -150,7 +167,7 @@ static bool is_at(const struct stat *file, const char *path) {
     return stat(path, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
 }
 
-static bool run_replacing(const char *from, const char *to) {
+static int run_replacing(const char *from, const char *to) {
     char source_id[STAGING_SOURCE_ID_BYTES] = "", work[PATH_MAX + sizeof STAGING_DIRECTORY];
     snprintf(work, sizeof work, "%s/" STAGING_DIRECTORY, to);
     struct stat source;
@@ -162,10 +179,11 @@ static bool run_replacing(const char *from, const char *to) {
     }
     struct staging staging;
     bool is_done;
-    const bool is_ok = staging_begin_replacing(&staging, "restore", to, source_id, &is_done) &&
-                       (is_done || read_backup(from, &staging));
+    int status = CLI_FAILED;
+    if (staging_begin_replacing(&staging, "restore", to, source_id, &is_done))
+        status = is_done ? CLI_DONE : read_backup(from, &staging);
     staging_release(&staging);
-    return is_ok;
+    return status;
 }
 
 static void print_help(void) {
@@ -175,13 +193,14 @@ static void print_help(void) {
         "Verifies a folder written by nixie backup, prints its contents and its time, and creates the\n"
         "data directory DIR from it. DIR must be missing or empty. Without DIR it only verifies.\n"
         "The restored server does not reuse message ids, job numbers or lease tokens issued after the\n"
-        "backup. When root restores, the files belong to the owner of DIR. After a failure, a server\n"
+        "backup. It runs no source or webhook until nixie clock release, except after --replace.\n"
+        "When root restores, the files belong to the owner of DIR. After a failure, a server\n"
         "refuses to start on DIR until the command has been repeated successfully.\n\n"
         "With --replace, DIR may hold the data of a stopped server, and needs space for both. That data\n"
         "stays in place until the copy is verified, and then moves to DIR/replaced-TIME. BACKUP may then\n"
-        "also be a copy of a data directory, which is restored unchanged, so its ids are issued again.\n\n"
+        "also be a copy of a data directory, which the release that wrote it can still open.\n\n"
         "exit status: 0 success; 1 the backup is damaged or incomplete, or DIR is in use or cannot be\n"
-        "written; 2 wrong usage\n\n"
+        "written; 2 wrong usage; 3 DIR is usable, but damaged messages lack their content\n\n"
         "examples:\n"
         "  nixie restore /backup/nixie\n"
         "  nixie restore --replace /backup/nixie /var/lib/nixie\n"
@@ -205,7 +224,7 @@ int restore_main(int argc, char **argv) {
             paths[count++] = argv[i];
     }
     if (is_valid && count >= (replaces ? 2 : 1))
-        return (replaces ? run_replacing : run)(paths[0], paths[1]) ? 0 : 1;
+        return (replaces ? run_replacing : run)(paths[0], paths[1]);
     fprintf(
         stderr,
         "usage: nixie restore BACKUP [DIR] | --replace BACKUP DIR (see nixie restore --help)\n");

@@ -4,6 +4,7 @@
 #include "app/staging.h"
 #include "backup/files.h"
 #include "base/clock.h"
+#include "cli/cli.h"
 #include "engine/lineage.h"
 #include "engine/queues.h"
 #include "history/file.h"
@@ -85,6 +86,7 @@ static bool read_old_log(struct salvage_command *c) {
             &(struct damage){.kind = DAMAGE_MISSING,
                              .position = (c->compacted + 1) * x->segment_bytes,
                              .bytes = (x->first_segment - c->compacted - 1) * x->segment_bytes});
+    c->report.has_loss |= c->log.has_lost_end;
     if (c->log.has_lost_end)
         printf("warning: acknowledged data is missing at the end of the log\n");
     else if (!c->log.ends_with_mark && x->last_bytes == 0)
@@ -97,8 +99,10 @@ static bool read_old_log(struct salvage_command *c) {
 static void copy_statistics(struct salvage_command *c) {
     struct stat st;
     if (fstatat(c->dir, HISTORY_FILE, &st, 0) == 0 &&
-        !staging_copy(&c->target, c->dir, HISTORY_FILE, (uint64_t)st.st_size))
+        !staging_copy(&c->target, c->dir, HISTORY_FILE, (uint64_t)st.st_size)) {
         printf("lost: statistics\n");
+        c->report.has_loss = true;
+    }
 }
 
 static bool write_new_log(struct salvage_command *c) {
@@ -119,15 +123,16 @@ static bool write_new_log(struct salvage_command *c) {
                                       .action = AUDIT_SALVAGE,
                                       .actor = span_str("nixie"),
                                       .result = span_str(summary)};
-    engine_fork(c->target.engine, &entry, 0);
+    engine_fork(c->target.engine, &entry, (struct fork_options){.holds_outbound = true});
     copy_statistics(c);
     if (!staging_commit(&c->target))
         return false;
     if (r->lost_bytes > 0)
         printf(
             "warning: the unreadable bytes may have held further messages and changes to queues, policies or bindings\n");
-    printf("%s\nsalvaged to %s: a server can start on it; for a rehearsal, pass --outbound off\n",
-           summary, c->target.path);
+    printf(
+        "%s\nsalvaged to %s: a server can start on it; it runs no source or webhook until `nixie clock release` or `nixie restore --replace`\n",
+        summary, c->target.path);
     return true;
 }
 
@@ -180,5 +185,8 @@ int salvage_run(const char *from, const char *to) {
     struct salvage_command c = {.path = from};
     bool is_ok = staging_begin(&c.target, "log salvage", to) && salvage_source(&c);
     staging_release(&c.target);
-    return is_ok ? 0 : 1;
+    if (is_ok && c.report.has_loss)
+        fprintf(stderr, "nixie log salvage: %s is usable, but data was lost: read the report\n",
+                to);
+    return !is_ok ? CLI_FAILED : c.report.has_loss ? CLI_PARTLY : CLI_DONE;
 }

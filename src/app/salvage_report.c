@@ -48,6 +48,7 @@ void salvage_report_damage(struct salvage_report *r, const struct damage *d) {
         break;
     }
     r->lost_bytes += d->bytes;
+    r->has_loss = true;
 }
 
 static void print_range(const struct salvage_report *r) {
@@ -83,6 +84,7 @@ static void begin_line(struct salvage_report *r, enum salvage_finding kind, stru
 
 void salvage_report_finding(struct salvage_report *r, enum salvage_finding kind, struct span queue,
                             uint64_t number) {
+    r->has_loss |= kind != SALVAGE_QUEUE_RENAMED;
     r->lost_messages += kind == SALVAGE_LOST;
     r->redelivered += kind == SALVAGE_REDELIVERED;
     if (!r->has_line || kind != r->kind || !span_equal(queue, r->queue)) {

@@ -8,6 +8,7 @@
 struct salvage_report {
     uint64_t segment_bytes;
     uint64_t lost_bytes, lost_messages, redelivered;
+    bool has_loss; /* of any data, or of any change to it */
     /* the line being printed, and its last range of numbers, which is not printed yet */
     bool has_line;
     enum salvage_finding kind;

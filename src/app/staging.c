@@ -325,6 +325,24 @@ bool staging_continue_log(struct staging *s, uint64_t segment_bytes, uint64_t en
     return staging_open_log(s, segment_bytes);
 }
 
+bool staging_read_copy(struct staging *s, const char *source, bool appends) {
+    const struct log_config config = {.io = bounded_io(),
+                                      .io_ctx = s->dir,
+                                      .segment_bytes = LOG_SEGMENT_BYTES,
+                                      .tolerates_damage = true};
+    struct log_trouble error;
+    const enum err e =
+        recover(staging_new_engine(s), &config, appends ? &s->log : NULL, &s->findings, &error);
+    if (e != OK || s->findings.records == 0) {
+        fprintf(stderr, "nixie %s: %s: %s\n", s->command, source,
+                e != OK ? error.text : "there is no log in it");
+        return false;
+    }
+    s->verified_end = s->findings.end;
+    s->keeps_checkpoint = true;
+    return true;
+}
+
 bool staging_flush(struct staging *s) {
     if (!log_batch_take(s->log))
         return true;
@@ -358,7 +376,7 @@ bool staging_commit(struct staging *s) {
     log_mark(s->log); /* in a batch of its own, so that it covers all the data */
     if (!staging_flush(s))
         return false;
-    if (s->verified_end != 0)
+    if (s->verified_end != 0 && !s->keeps_checkpoint)
         write_checkpoint(s);
     log_free(s->log);
     s->log = NULL;

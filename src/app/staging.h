@@ -19,6 +19,7 @@ struct staging {
     struct engine *engine;
     struct log_findings findings;
     uint64_t verified_end; /* the caller has verified the log below this position */
+    bool keeps_checkpoint; /* of a copy, because the release that wrote it may not read a new one */
     const char *source_id; /* NULL unless the data of `path` is being replaced */
     int lock;              /* of `path`, or -1 */
     uid_t uid;             /* who gets the files that root creates */
@@ -64,6 +65,9 @@ struct engine *staging_new_engine(struct staging *s);
 bool staging_open_log(struct staging *s, uint64_t segment_bytes) MUST_CHECK;
 /* Opens copied segments that end at `end`, and attaches the engine, which has replayed them. */
 bool staging_continue_log(struct staging *s, uint64_t segment_bytes, uint64_t end) MUST_CHECK;
+/* Replays the copied files of a data directory into a new engine, which the caller verifies and attaches. If `appends`, it also opens
+ * the log as a server would, which cuts off a torn tail. */
+bool staging_read_copy(struct staging *s, const char *source, bool appends) MUST_CHECK;
 /* Writes the records appended so far. */
 bool staging_flush(struct staging *s) MUST_CHECK;
 /* Closes the log, reads back the part that is not verified yet, and moves it into place. */

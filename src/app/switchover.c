@@ -20,10 +20,20 @@ static bool is_numbered(const char *name, const char *prefix) {
 
 /* src/log/FORMAT.md and src/replica/FORMAT.md list them. */
 bool is_data_file(const char *name) {
-    static const char *const names[] = {
-        "checkpoint",    "checkpoint.new",  "durable",   "history", "history.new",
-        "diagnoses",     "diagnoses.new",   "tail-copy", "replica", "replica-next",
-        "replica-begun", "replica-discard", NULL};
+    static const char *const names[] = {"checkpoint",
+                                        "checkpoint.new",
+                                        "durable",
+                                        "history",
+                                        "history.new",
+                                        "diagnoses",
+                                        "diagnoses.new",
+                                        "tail-copy",
+                                        "replica",
+                                        "replica-next",
+                                        "replica-begun",
+                                        "replica-discard",
+                                        DATA_RESTORED_NODE_FILE,
+                                        NULL};
     return is_numbered(name, "segment-") || span_is_one_of(span_str(name), names) ||
            glob_match(span_str("replica-aside-*"), span_str(name));
 }

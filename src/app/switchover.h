@@ -13,6 +13,8 @@
 #define DATA_LOCK_FILE "lock"
 /* An empty file that lets a server with require-data create its log in the directory. */
 #define DATA_INITIALIZED_FILE "initialized"
+/* An empty file in a cluster node's directory that was restored from a copy. */
+#define DATA_RESTORED_NODE_FILE "replica-restored"
 #define DATA_USED_SUFFIX ".used"
 #define SWITCHOVER_NAME_BYTES 64
 

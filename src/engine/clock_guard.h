@@ -36,7 +36,7 @@ void engine_clock_compare(struct engine *e, int64_t now, int64_t lead_ms);
 
 /* Moves server time back to the system clock, with an audit entry, and returns the new time. */
 int64_t engine_clock_reset(struct engine *e, struct steady_clock *c, const struct act *act);
-/* Ends the grace period and the hold after a restore, with an audit entry. */
+/* Ends the grace period and the holds after a restore, with an audit entry. */
 void engine_clock_release(struct engine *e, int64_t now, const struct act *act);
 
 /* Takes a bounded step in the search that sets `expires_data`. Call it about once a second. */
@@ -47,13 +47,16 @@ struct clock_status {
     int64_t jump_ms;
     bool
         expires_data; /* the jump has expired a message, a dead letter or a snapshot, which the period holds */
-    bool is_disputed;   /* by the other nodes */
-    bool is_restored;   /* retention is held after a restore */
-    bool is_correcting; /* T4 */
+    bool is_disputed;    /* by the other nodes */
+    bool is_restored;    /* retention is held after a restore */
+    bool holds_outbound; /* and so are sources and webhooks, unless it replaced the server's data */
+    bool is_correcting;  /* T4 */
 };
 struct clock_status engine_clock_status(const struct engine *e);
 /* What `jump_ms` measures, as a noun phrase for messages. */
 const char *clock_status_cause(const struct clock_status *status);
 
+/* True while a restored or salvaged server must not run its sources and webhooks. */
+bool engine_holds_outbound(const struct engine *e);
 /* True if time may not remove something that was created at `created_at` (T2). */
 bool engine_retention_is_held(const struct engine *e, int64_t created_at);

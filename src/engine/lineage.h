@@ -44,12 +44,19 @@ enum err engine_record_backup(struct engine *e, int64_t now, const struct backup
  * The entry outlives compaction, and shows a follower with later data that the disk was rolled back. */
 void engine_record_start(struct engine *e, int64_t now, uint64_t position);
 
+struct fork_options {
+    int64_t backup_at; /* replaces the time of the last backup */
+    bool
+        holds_retention; /* of the present data, until engine_clock_release; false keeps an earlier hold */
+    bool holds_outbound; /* sources and webhooks, likewise; false ends an earlier hold */
+    bool omits_audit;
+};
+
 /* Starts a new generation at entry->at, in a log that may lack changes which clients have seen, and
  * audits it. Message ids, death numbers, job numbers and lease tokens issued from now on differ
- * from those of the lost changes. `backup_at` replaces the time of the last backup. A restore also
- * puts retention on hold (engine/clock_guard.h). FOLLOWER_RESTORED replaces the followers, and an expected upload is
+ * from those of the lost changes. FOLLOWER_RESTORED replaces the followers, and an expected upload is
  * awaited anew. For offline tools: it does not check for disk space. */
-void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t backup_at);
+void engine_fork(struct engine *e, const struct audit_entry *entry, struct fork_options options);
 
 /* True when a queue has the same number, name and creation time in both engines. This relates logs
  * that were written before they had an id. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define TIME_MASK ((UINT64_C(1) << 60) - 1) /* sums of a few such times do not overflow */
+#define FLAG_HOLDS_OUTBOUND 1
 
 static int64_t get_time(const uint8_t *p) {
     return (int64_t)(le_get64(p) & TIME_MASK);
@@ -67,8 +68,6 @@ static struct span get_followers(struct span list, struct log_identity *ret) {
 }
 
 static size_t put_upload(uint8_t *out, const struct upload_state *upload) {
-    if (!upload_is_expected(upload))
-        return 0;
     const size_t name_bytes = strlen(upload->name);
     le_put64(out, (uint64_t)upload->backup_at);
     le_put64(out + 8, (uint64_t)upload->awaited_since);
@@ -90,6 +89,14 @@ static struct upload_state get_upload(struct span data) {
     return upload;
 }
 
+/* The flags follow the upload, which has an empty name if none is expected. */
+static uint8_t get_flags(struct span data) {
+    if (data.n < UPLOAD_FIXED_BYTES)
+        return 0;
+    const size_t offset = UPLOAD_FIXED_BYTES + (size_t)data.p[16];
+    return offset < data.n ? data.p[offset] : 0;
+}
+
 size_t log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES_MAX],
                         const struct log_identity *identity) {
     const struct clock_state *c = &identity->clock;
@@ -103,10 +110,15 @@ size_t log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES_MAX],
     le_put64(out + 56, (uint64_t)c->reset_at);
     le_put64(out + 64, (uint64_t)c->restored_before);
     le_put64(out + 72, (uint64_t)identity->followed_at);
-    if (needs_follower_list(identity) || upload_is_expected(&identity->upload)) {
-        const size_t n = LOG_IDENTITY_FOLLOWED_BYTES +
-                         put_followers(out + LOG_IDENTITY_FOLLOWED_BYTES, identity);
-        return n + put_upload(out + n, &identity->upload);
+    const bool needs_upload = upload_is_expected(&identity->upload) || identity->holds_outbound;
+    if (needs_follower_list(identity) || needs_upload) {
+        size_t n = LOG_IDENTITY_FOLLOWED_BYTES;
+        n += put_followers(out + n, identity);
+        if (needs_upload)
+            n += put_upload(out + n, &identity->upload);
+        if (identity->holds_outbound)
+            out[n++] = FLAG_HOLDS_OUTBOUND;
+        return n;
     }
     if (identity->followed_at != 0)
         return LOG_IDENTITY_FOLLOWED_BYTES;
@@ -132,6 +144,7 @@ bool log_identity_get(struct span data, struct log_identity *ret) {
             span_of(data.p + LOG_IDENTITY_FOLLOWED_BYTES, data.n - LOG_IDENTITY_FOLLOWED_BYTES),
             ret);
         ret->upload = get_upload(rest);
+        ret->holds_outbound = (get_flags(rest) & FLAG_HOLDS_OUTBOUND) != 0;
     }
     return true;
 }

@@ -17,7 +17,7 @@
 #define UPLOAD_BYTES_MAX (UPLOAD_FIXED_BYTES + FOLLOWER_NAME_MAX)
 #define LOG_IDENTITY_BYTES_MAX                                                                     \
     (LOG_IDENTITY_FOLLOWED_BYTES + 1 +                                                             \
-     FOLLOWERS_MAX * (FOLLOWER_FIXED_BYTES + FOLLOWER_NAME_MAX) + UPLOAD_BYTES_MAX)
+     FOLLOWERS_MAX * (FOLLOWER_FIXED_BYTES + FOLLOWER_NAME_MAX) + UPLOAD_BYTES_MAX + 1)
 #define FOLLOWER_UNNAMED "unnamed" /* stands for all followers of release 0.6 */
 #define FOLLOWER_RESTORED                                                                          \
     "restored" /* stands for those before a restore or salvage, until a new one reports */
@@ -73,6 +73,7 @@ struct log_identity {
     size_t follower_count;
     struct follower_entry followers[FOLLOWERS_MAX];
     struct upload_state upload;
+    bool holds_outbound; /* sources and webhooks wait for engine_clock_release */
 };
 
 /* Printable ASCII, of a valid length. */

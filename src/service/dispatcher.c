@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "engine/clock_guard.h"
 #include "engine/letters.h"
 #include "engine/messages.h"
 #include "engine/prefetch.h"
@@ -70,8 +71,11 @@ struct dispatcher {
 static const struct dispatch_outcome released = {.result = DISPATCH_RELEASED};
 static const struct dispatch_outcome interrupted = {.result = DISPATCH_INTERRUPTED};
 
-static bool is_stopped(const struct service *s) {
-    return s->draining || s->is_outbound_off;
+/* A restored server still sends its alerts. */
+static bool is_stopped(const struct dispatch_target *t) {
+    const struct service *s = t->all->service;
+    return s->draining || s->is_outbound_off ||
+           (t->config.is_push && engine_holds_outbound(s->engine));
 }
 
 static void activate(struct dispatch_target *t) {
@@ -129,9 +133,8 @@ static void add_claimed(struct dispatch_target *t, uint64_t id, struct claim_inf
 static struct room on_room(struct consumer *c, bool is_urgent) {
     (void)is_urgent;
     struct dispatch_target *t = (struct dispatch_target *)c;
-    struct service *s = t->all->service;
     struct dispatch_window window = free_window(t);
-    if (t->is_closed || is_stopped(s) || !TAILQ_EMPTY(&t->completed))
+    if (t->is_closed || is_stopped(t) || !TAILQ_EMPTY(&t->completed))
         window.messages = 0;
     if (window.messages == 0)
         dispatch_wake(t);
@@ -155,7 +158,7 @@ static void on_ended(struct consumer *c, enum err why) {
 /* Returns false if there is nothing to claim from. */
 static bool attach(struct dispatch_target *t) {
     struct service *s = t->all->service;
-    if (t->is_closed || is_stopped(s)) {
+    if (t->is_closed || is_stopped(t)) {
         consumer_detach(&t->consumer);
         return false;
     }
@@ -235,7 +238,7 @@ static void send_step(struct dispatch_target *t, int64_t now) {
          engine_prefetch(s->engine, &d->id, 1, parts) && budget_take(&budget, COST_READ);) {
         TAILQ_REMOVE(&t->claimed, d, link);
         TAILQ_INSERT_TAIL(&t->sent, d, link);
-        bool may_send = !is_stopped(s) && t->config.window.messages > 0;
+        bool may_send = !is_stopped(t) && t->config.window.messages > 0;
         struct message_view m;
         if (may_send && read_claimed(d, &m))
             send_or_block(d, now, &m);

@@ -91,8 +91,8 @@ void dispatch_complete(struct dispatch *d, const struct dispatch_outcome *outcom
 struct dispatcher *dispatcher_new(struct service *s);
 void dispatcher_free(struct dispatcher *all); /* after all targets are closed; accepts NULL */
 
-/* Settles, sends and claims. Starts nothing while the server drains or outbound work is off. Returns the time of the
- * next call at the latest, or TIME_NEVER. */
+/* Settles, sends and claims. Starts nothing while the server drains or outbound work is off, and no push while a
+ * restore holds it. Returns the time of the next call at the latest, or TIME_NEVER. */
 int64_t dispatcher_turn(struct dispatcher *all, int64_t now);
 /* True if no message is in flight. A shutdown waits for this. */
 bool dispatcher_is_idle(const struct dispatcher *all);

@@ -30,7 +30,7 @@ def salvage_without(data, record_type):
     [file] = data.glob("segment-*")
     overwrite(file, last_record(file, record_type) + 24, b"damaged!")
     done = run("log", "salvage", data, data.parent / "new")
-    assert done.returncode == 0, done
+    assert done.returncode == 3, done
     return done.stdout
 
 

@@ -10,7 +10,7 @@ from lib import runbook
 from lib.client import Client
 from lib.preload import preload
 from lib.server import NIXIE, refused, run
-from lib.storage import SMALL, backup, contents, fill, flip, restore, small_server
+from lib.storage import SMALL, backup, contents, fill, flip, locate, overwrite, restore, small_server
 
 OLD, NEW = {"first": 300}, {"first": 300, "second": 300}
 
@@ -59,10 +59,41 @@ def test_only_the_data_is_replaced_and_it_can_be_put_back(root, source):
     assert counts(data) == NEW and len(list(data.glob("replaced-*"))) == 2
 
 
-def test_a_copy_is_restored_unchanged(root):
-    restore("--replace", root / "copy", root / "new")
-    assert files(root / "new") == {name: text for name, text in files(root / "copy").items() if not name.startswith("spare-")}
-    assert not any(path.is_dir() for path in (root / "new").iterdir())
+def test_restoring_a_copy_again_and_again_reissues_no_id_or_lease(root):
+    ids, leases = [], []
+    for _ in range(3):
+        with small_server(root / "data") as server:
+            client = Client(server)
+            ids.append(client.queue("new").enqueue()["id"])
+            message = client.queue("first").claim()
+            assert message["id"] == 1 and not client.get("/clock").json["restore_hold"]
+            for lease in leases:
+                assert client.post("/queues/first/messages/1/succeed", {"lease": lease}).status == 409
+            leases.append(message["lease"])
+            client.queue("first").succeed(message)
+        restore("--replace", root / "copy", root / "data")
+    assert ids[0] + 10**9 < ids[1] < ids[2]
+
+
+def test_a_copy_with_a_torn_tail_is_restored(root):
+    last = max((root / "copy").glob("segment-*"))
+    overwrite(last, len(last.read_bytes().rstrip(b"\0")) // 8 * 8 + 64, b"a torn write")
+    assert "torn tail" in restore("--replace", root / "copy", root / "data")
+    assert counts(root / "data") == OLD
+
+
+@pytest.mark.parametrize("source", ["backup", "copy"])
+def test_a_restore_without_the_content_of_a_message_is_partial(root, source):
+    overwrite(*locate(root / source, "first-00010-"), b"garbage")
+    assert "records with damaged data: 1" in restore("--replace", root / source, root / "data", expect=3)
+    with small_server(root / "data") as server:
+        assert Client(server).queue("first").claim()["payload"].startswith("first-00000-")
+
+
+def test_the_manual_completes_a_salvage_with_a_loss(root):
+    overwrite(*locate(root / "data", "second-00010-"), b"garbage")
+    on_a_volume(root, "64M", runbook.blocks("Salvage", "docs/operations/damaged-data.md")[0])
+    assert counts(root / "result") == {"first": 300, "second": 299}
 
 
 def damage(folder):

@@ -28,10 +28,10 @@ def data(original, tmp_path):
     return shutil.copytree(original, tmp_path / "data", ignore=shutil.ignore_patterns("checkpoint"))
 
 
-def salvage(data, name="new"):
+def salvage(data, name="new", expect=3):
     before = contents(data)
     done = run("log", "salvage", data, data.parent / name)
-    assert done.returncode == 0, done
+    assert done.returncode == expect, done
     assert contents(data) == before
     assert run("log", "check", data.parent / name).returncode == 0
     return done.stdout
@@ -70,7 +70,7 @@ def test_flipped_bits_cost_nothing(data):
         flip(*place, bit=i % 8)
         if "a server starts on this log" not in run("log", "check", data).stdout:
             assert_refusal_points_to_salvage(data)
-        assert "recovered 800 messages in 2 queues; 0 known to be lost, 0 may be" in salvage(data, f"new{i}"), place
+        assert "recovered 800 messages in 2 queues; 0 known to be lost, 0 may be" in salvage(data, f"new{i}", expect=0), place
         flip(*place, bit=i % 8)
 
 

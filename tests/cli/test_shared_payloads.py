@@ -65,17 +65,17 @@ def test_an_export_has_the_payload_of_every_copy(data, tmp_path):
             assert [letter["payload"] for letter in Client(target).queue(name).letters()] == PAYLOADS[:1]
 
 
-def salvage(data):
+def salvage(data, expect=3):
     checked = run("log", "check", data)
     assert checked.returncode == 1 and "segment-" in checked.stdout + checked.stderr, checked
     done = run("log", "salvage", data, data.parent / "new")
-    assert done.returncode == 0, done
+    assert done.returncode == expect, done
     return done.stdout
 
 
 def test_a_flipped_bit_is_found_and_repaired(data):
     flip(*locate(data, "payload-1-"))
-    assert "0 known to be lost" in salvage(data)
+    assert "0 known to be lost" in salvage(data, expect=0)
     assert deliveries(data.parent / "new") == dict.fromkeys(QUEUES, PAYLOADS)
 
 

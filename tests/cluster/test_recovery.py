@@ -135,6 +135,19 @@ def test_lost_topic(pair):
     assert_topic_holds(pair, sent)
 
 
+def test_a_cluster_that_returns_to_a_copy_of_a_node_reissues_no_id(new_cluster, tmp_path):
+    with Server(tmp_path / "data", *SMALL) as server:
+        first = Client(server).queue("q").enqueue()["id"]
+    new_cluster(nodes=0).init("--data", server.data)
+    shutil.copytree(server.data, tmp_path / "copy")
+    assert "nixie cluster leave" in run("restore", "--replace", tmp_path / "copy", server.data).stdout
+    assert all(file.read_bytes() == (server.data / file.name).read_bytes() for file in (tmp_path / "copy").glob("segment-*"))
+    for data in tmp_path / "copy", server.data:
+        run("cluster", "leave", data).check_returncode()
+        with Server(data, *SMALL) as single:
+            assert (Client(single).queue("q").enqueue()["id"] == first + 1) == (data != server.data)
+
+
 @pytest.mark.parametrize("nodes", ["running", "killed"])
 def test_lost_tail_is_republished(pair, nodes):
     leader, standby = roles(pair)
@@ -155,7 +168,7 @@ def test_lost_tail_is_republished(pair, nodes):
 def recover_messages(aside, queue, target):
     names = {"/var/lib/nixie/aside-ID": aside, "/var/lib/nixie": aside.parent, ":8074": ":0"}
     salvage, serve = commands("Data moved aside", 0, names)
-    execute(salvage)
+    assert run(*salvage[1:]).returncode == (3 if aside.suffix == ".tail" else 0)
     server = Server(aside.parent / "recovered")
     server.command = lambda: [NIXIE, *serve[1:], *SMALL]
     with server:

@@ -129,7 +129,7 @@ def test_backup_and_restore_lose_only_that_message(server, tmp_path):
     assert file.name in restore(tmp_path / "backup", expect=1)
     exported = run("export", "q", "--from", tmp_path / "backup")
     assert file.name in exported.stderr and exported.stdout.count("x" * 1000) == 299
-    restore(tmp_path / "backup", tmp_path / "restored")
+    restore(tmp_path / "backup", tmp_path / "restored", expect=3)
     with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
         q = Client(restored).queue("q")
         assert len(q.claim_many(300)) == 299 and q.counts()["dead"] == 1

@@ -87,7 +87,7 @@ def test_a_checkpoint_that_ends_in_the_last_records_does_not_hide_the_loss(data)
 def test_salvage_reports_the_loss_and_reuses_no_id(data, tmp_path):
     lose_end(data)
     salvage = run("log", "salvage", data, tmp_path / "new")
-    assert salvage.returncode == 0 and "bytes are unreadable" in salvage.stdout, salvage
+    assert salvage.returncode == 3 and "bytes are unreadable" in salvage.stdout, salvage
     assert "acknowledged data is missing" in salvage.stdout and "normal after a crash" not in salvage.stdout
     server = small_server(tmp_path / "new").start()
     assert Client(server).post("/queues/orders/messages", {"payload": "new"}).json["id"] > 1500

@@ -14,6 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const bool is_read =
         log_identity_get(span_of(encoded, log_identity_put(encoded, &first)), &second);
     assert(is_read && second.log_id == first.log_id &&
+           second.holds_outbound == first.holds_outbound &&
            second.follower_count == first.follower_count);
     for (size_t i = 0; i < first.follower_count; i++) {
         const struct follower_entry *a = &first.followers[i], *b = &second.followers[i];

@@ -242,11 +242,11 @@ static void jump_and_return(struct world *w) {
 }
 
 static void restore(struct world *w) {
-    const struct audit_entry entry = {
-        .at = machine.true_ms,
-        .action = w->control == CONTROL_RESTORE_UNHELD ? AUDIT_SALVAGE : AUDIT_RESTORE};
+    const struct audit_entry entry = {.at = machine.true_ms, .action = AUDIT_RESTORE};
     world_note(w, "restored");
-    engine_fork(w->engine, &entry, w->now);
+    engine_fork(w->engine, &entry,
+                (struct fork_options){.backup_at = w->now,
+                                      .holds_retention = w->control != CONTROL_RESTORE_UNHELD});
     for (size_t k = 0; k < machine.count; k++)
         machine.items[k].is_restored = true;
     world_commit_safely(w);

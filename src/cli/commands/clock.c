@@ -42,7 +42,7 @@ static int run_clock(struct cli *cli, char **args) {
         return cli_usage_error(cli, "%s: must be release or reset", action);
     const char *question =
         is_release
-            ? "Let retention permanently remove everything that has expired by server time?"
+            ? "Let retention permanently remove everything that has expired by server time, and start any held sources and webhooks?"
             : "Move server time back to the server's system clock, and rewrite later timestamps?";
     int code = is_confirmed ? -1 : ask_yes(cli, question);
     return code < 0 ? call(cli->remote, action) : code;
@@ -56,10 +56,12 @@ static const struct option_spec options[] = {
 
 const struct command clock_command = {
     .name = "clock",
-    .summary = "Show or reset server time, or release a hold on retention",
+    .summary = "Show or reset server time, or release a hold",
     .usage = "[release | reset] [options]",
-    .help = "release lets retention run after a clock jump, a long downtime or a restore.\n"
-            "reset moves server time back to the system clock after that was corrected.\n",
+    .help =
+        "release lets retention run after a clock jump, a long downtime or a restore. It also starts\n"
+        "the sources and webhooks of a restored server.\n"
+        "reset moves server time back to the system clock after that was corrected.\n",
     .examples = "  nixie clock\n"
                 "  nixie clock release --reason 'the letters are exported'\n"
                 "  nixie clock reset --reason 'NTP is fixed'\n",

@@ -152,6 +152,8 @@ int64_t engine_oldest_unmuted_death(const struct engine *e, struct span queue) {
 }
 
 bool engine_predates_restore(const struct engine *e, int64_t now, int64_t at) {
-    const int64_t restored_before = e->st.identity.clock.restored_before;
+    const struct log_identity *identity = &e->st.identity;
+    const int64_t restored_before = MAX(identity->clock.restored_before,
+                                        identity->generation != 0 ? identity->forked_at + 1 : 0);
     return at < restored_before && restored_before <= now;
 }

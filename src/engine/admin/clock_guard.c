@@ -77,7 +77,11 @@ void engine_clock_compare(struct engine *e, int64_t now, int64_t lead_ms) {
 void engine_clock_release(struct engine *e, int64_t now, const struct act *act) {
     struct log_identity identity = e->st.identity;
     identity.clock.grace_since = identity.clock.jump_ms = identity.clock.restored_before = 0;
-    const struct audit_entry entry = audit_entry_of(now, act, "retention released");
+    const struct audit_entry entry =
+        audit_entry_of(now, act,
+                       identity.holds_outbound ? "retention, sources and webhooks released"
+                                               : "retention released");
+    identity.holds_outbound = false;
     store(e, now, identity, &entry);
     review_begin(e);
 }
@@ -242,11 +246,16 @@ struct clock_status engine_clock_status(const struct engine *e) {
         .expires_data = s->grace_since != 0 && e->clock->search.is_found,
         .is_disputed = e->clock->is_disputed,
         .is_restored = s->restored_before != 0,
+        .holds_outbound = engine_holds_outbound(e),
         .is_correcting = s->reset_at != 0};
 }
 
 const char *clock_status_cause(const struct clock_status *status) {
     return status->is_disputed ? "a clock difference between nodes" : "a clock jump or a downtime";
+}
+
+bool engine_holds_outbound(const struct engine *e) {
+    return e->st.identity.holds_outbound;
 }
 
 bool engine_retention_is_held(const struct engine *e, int64_t created_at) {

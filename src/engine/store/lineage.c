@@ -233,7 +233,8 @@ static uint32_t skip_jobs(uint32_t next, int64_t now) {
     return next + step + (uint32_t)((uint64_t)now % step);
 }
 
-void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t backup_at) {
+void engine_fork(struct engine *e, const struct audit_entry *entry, struct fork_options options) {
+    const int64_t backup_at = options.backup_at;
     if (e->st.identity.log_id == 0)
         emit_engine(e);
     struct record_engine r = engine_image(&e->st);
@@ -245,7 +246,8 @@ void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t back
                                     .forked_at = engine_newest_change(e),
                                     .backup_at = backup_at,
                                     .clock = e->st.identity.clock,
-                                    .upload = e->st.identity.upload};
+                                    .upload = e->st.identity.upload,
+                                    .holds_outbound = options.holds_outbound};
     if (upload_is_expected(&identity.upload)) {
         identity.upload.backup_at = backup_at;
         identity.upload.awaited_since = entry->at;
@@ -253,9 +255,9 @@ void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t back
     if (e->st.identity.follower_count > 0) /* their folders cannot follow a new generation */
         identity.followers[identity.follower_count++] =
             (struct follower_entry){.name = FOLLOWER_RESTORED, .at = entry->at};
-    if (entry->action == AUDIT_RESTORE)
+    if (options.holds_retention)
         identity.clock.restored_before = MAX(identity.forked_at, backup_at) + 1;
-    emit_engine_as(e, &r, &identity, entry);
+    emit_engine_as(e, &r, &identity, options.omits_audit ? NULL : entry);
 }
 
 static uint32_t log_tag(const struct engine *e) {

@@ -455,7 +455,7 @@ static void outbox_turn(void *reader) {
         return;
     if (r->is_closing && s->handle != NULL)
         source_session_start(s, run_last);
-    else if (!r->is_closing && !r->service->is_outbound_off && source_session_is_ready(s))
+    else if (!r->is_closing && !sources_are_disabled(r->service) && source_session_is_ready(s))
         begin_run(o);
 }
 

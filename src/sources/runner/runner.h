@@ -111,3 +111,6 @@ void source_watcher_free(struct source_watcher *watcher);
 void schema_fetcher_new(struct runner *r);
 void schema_fetcher_turn(struct schema_fetcher *fetcher);
 void schema_fetcher_free(struct schema_fetcher *fetcher);
+
+/* True if outbound work is off, or a restore holds it. An operator's own requests to a broker ignore the hold. */
+bool sources_are_disabled(const struct service *service);

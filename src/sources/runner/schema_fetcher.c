@@ -49,7 +49,7 @@ void schema_fetcher_turn(struct schema_fetcher *f) {
     /* A closing runner's result may come from a registry that the source no longer uses. */
     if (source_session_reap(s) && !f->runner->is_closing)
         record_result(f);
-    if (s->is_busy || f->runner->is_closing || s->service->is_outbound_off)
+    if (s->is_busy || f->runner->is_closing || sources_are_disabled(s->service))
         return;
     const char *id =
         engine_schema_missing(s->service->engine, service_now(s->service), f->runner->name);

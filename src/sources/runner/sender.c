@@ -219,7 +219,7 @@ void source_sender_turn(struct source_sender *s) {
     for (struct send_worker *w = s->workers; w < s->workers + SENDER_WORKERS; w++)
         finish_round(r, w);
     /* The reader must not take the letters that are returned during a pause. */
-    if (!r->is_closing && !r->service->is_outbound_off &&
+    if (!r->is_closing && !sources_are_disabled(r->service) &&
         !(r->is_paused && r->reader_type->is_taking && r->reader_type->is_taking(r->reader)))
         begin_rounds(s);
     show_error(s);

@@ -6,6 +6,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "credentials/ambient.h"
+#include "engine/clock_guard.h"
 #include "engine/lanes.h"
 #include "engine/memory.h"
 #include "engine/sources.h"
@@ -150,10 +151,14 @@ static void source_free(struct source *s, bool has_successor) {
     free(s);
 }
 
+bool sources_are_disabled(const struct service *service) {
+    return service->is_outbound_off || engine_holds_outbound(service->engine);
+}
+
 void sources_refresh(struct sources *all) {
     const struct service *service = all->service;
-    bool closes_all = service->draining || (service->is_outbound_off && !all->is_disabled);
-    all->is_disabled = service->is_outbound_off;
+    bool closes_all = service->draining || (sources_are_disabled(service) && !all->is_disabled);
+    all->is_disabled = sources_are_disabled(service);
     struct source_view v;
     for (struct source *s = all->first; s != NULL; s = s->next) {
         s->is_idle = false;
@@ -234,6 +239,7 @@ static struct source_status status_of(const struct sources *all, const struct so
         .name = r->definition->name,
         .kind = r->definition->connector->name,
         .removes_records = r->definition->connector->removes_records,
+        .is_held = engine_holds_outbound(r->service->engine),
         .is_paused = all->is_disabled || is_paused,
         .is_stalled = r->progress.is_stalled,
         .lag = r->progress.lag,
@@ -381,6 +387,8 @@ static void *on_start(struct service *service, const void *settings) {
 
 static void on_work(void *self) {
     struct sources *all = self;
+    if (all->is_disabled != sources_are_disabled(all->service))
+        sources_refresh(all);
     source_requests_turn(&all->requests);
     const bool has_room = all->first != NULL && service_has_room(all->service) &&
                           !engine_memory_is_full(all->service->engine);

@@ -19,7 +19,7 @@ enum source_state {
     SOURCE_PAUSED,
     SOURCE_FULL, /* the disk, the memory or the backlog is at its limit */
     SOURCE_FAILING,
-    SOURCE_DISABLED, /* outbound work is off */
+    SOURCE_DISABLED, /* outbound work is off, or a restore holds it */
 };
 const char *source_state_name(enum source_state state);
 
@@ -35,6 +35,7 @@ struct source_totals {
 struct source_status {
     const char *name, *kind;
     enum source_state state;
+    bool is_held;   /* by a restore */
     bool is_paused; /* or disabled; an outbox with an overdue row is failing even so */
     bool removes_records;
     bool is_stalled; /* as in struct source_progress */

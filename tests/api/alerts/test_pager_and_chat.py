@@ -1,5 +1,6 @@
 """The settings pager and chat. A server that is given `pagerduty:KEY` would call PagerDuty, so those tests use only --check."""
 import json
+import shutil
 
 import pytest
 
@@ -202,11 +203,19 @@ def test_a_move_from_the_older_settings_orphans_no_incident(serve, config, pager
         assert sorted(action for action, _ in after) == ["resolve", "trigger"] and ("resolve", queue_key) in after
 
 
-def test_a_restored_server_pages_once_more_for_an_incident_that_was_resolved_after_its_backup(serve, start, config, pager, tmp_path):
+@pytest.mark.parametrize("source", ["backup", "directory"])
+def test_a_restored_server_pages_once_more_for_an_incident_that_was_resolved_after_its_backup(serve, start, config, pager, tmp_path,
+                                                                                              source):
     line = serve(text=f"pager = {pagerduty(pager)}\n")
     put(line, "orders")
     kill_messages(line, "orders")
-    backup(line.server, tmp_path / "copy")
+    if source == "backup":
+        backup(line.server, tmp_path / "copy")
+    else:
+        line.await_delivery()
+        line.server.stop()
+        shutil.copytree(line.server.data, tmp_path / "copy")
+        line.client = Client(line.server.start(), line.client.now)
     assert line.client.post("/queues/orders/purge", {"confirm": "orders"}).status == 202
     line.wait(1, 60, 60)
     line.await_delivery()
@@ -214,7 +223,7 @@ def test_a_restored_server_pages_once_more_for_an_incident_that_was_resolved_aft
     assert resolution == ("resolve", trigger[1])
     line.server.stop()
 
-    restore(tmp_path / "copy", tmp_path / "restored")
+    restore("--replace", tmp_path / "copy", tmp_path / "restored")
     line.server = start("--config", config, data=tmp_path / "restored")
     line.client = Client(line.server)
     line.wait(1, 10)

@@ -241,6 +241,8 @@ def test_a_copy_of_the_data_keeps_positions_and_unsent_letters(source, start, tm
     assert run(*command, tmp_path / "copy", timeout=120).returncode == 0
     source.fail([b"b"])
     source.server = start(data=tmp_path / "copy", test_clock=False)
+    assert source.status()["state"] == "disabled"
+    source.client.post("/clock/release")
     assert source.status()["state"] == "paused"
     source.put(group=unique())
     source.client.post(source.path + "/resume")

@@ -83,7 +83,7 @@ def start_restored(shop, start, tmp_path):
     """Starts a server from a backup of `shop`."""
     shop.wait(state="running")
     assert (done := run("--server", f"127.0.0.1:{shop.server.port}", "backup", tmp_path / "backup")).returncode == 0, done
-    assert (done := run("restore", tmp_path / "backup", tmp_path / "restored")).returncode == 0, done
+    assert (done := run("restore", "--replace", tmp_path / "backup", tmp_path / "restored")).returncode == 0, done
     return lambda: Shop(start(*write_secrets(tmp_path / "secrets"), data=tmp_path / "restored", test_clock=False), shop.database)
 
 
