@@ -15,8 +15,11 @@ COPY --from=build /nixie/build-deb/nixie.deb /tmp/
 COPY --from=build /nixie/build-deb/nixie-dbgsym.deb /usr/share/nixie/
 # The package closes /etc/nixie to other users, but a container may run under any user id, with its secrets mounted there.
 # Such a user is in group 0, which may therefore write to a new volume.
+# An image must not contain a token, nor permit every new volume to start empty, so it gets the plain settings.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends curl systemd-standalone-sysusers /tmp/nixie.deb \
+    && rm /etc/nixie/token /var/lib/nixie/initialized \
+    && cp /usr/share/nixie/nixie.conf /etc/nixie/nixie.conf \
     && chmod 0755 /etc/nixie \
     && install -d -o nixie -g 0 -m 0770 /var/lib/nixie \
     && rm -rf /tmp/nixie.deb /var/lib/apt/lists/*

@@ -4,8 +4,6 @@ from lib import runbook
 PAGE = "docs/operations/backup.md"
 SET_UP = r"""
 dpkg --install /root/nixie.deb
-openssl rand -hex 24 >/etc/nixie/token
-echo 'token-file = /etc/nixie/token' >>/etc/nixie/nixie.conf
 systemctl enable --now nixie
 """
 WAIT = 'until {}; do sleep 0.1; done'
@@ -26,7 +24,8 @@ def test_the_page_leads_to_running_workers(package, booted):
     run("nixie enqueue orders before")
     run(WAIT.format("nixie restore /var/lib/nixie-backups/main | grep 'queue orders: 1 accepted'"))
 
-    run("systemctl disable --now nixie; rm -r /var/lib/nixie; systemctl start nixie")  # an empty server takes the address
+    # An empty server takes the address.
+    run("systemctl disable --now nixie; rm -r /var/lib/nixie/*; touch /var/lib/nixie/initialized; systemctl start nixie")
     run(WAIT.format("systemctl is-failed nixie-backup@main"))
     assert {"NRestarts=0", "ExecMainStatus=5"} <= set(run("systemctl show nixie-backup@main").split())
     run("systemctl stop nixie; rm -r /var/lib/nixie")

@@ -26,8 +26,8 @@ def test_make_install_brings_the_same_files_and_uninstall_takes_them_away(packag
         packed = {entry.name[1:] for entry in tar if entry.isfile()}
     plain = {re.sub(r"^/lib/", "/usr/lib/", name.removesuffix(".gz")) for name in packed}
     assert plain - installed == {"/usr/share/doc/nixie/changelog", "/usr/share/doc/nixie/copyright",
-                                 "/usr/share/lintian/overrides/nixie"}
-    assert installed <= plain
+                                 "/usr/share/lintian/overrides/nixie", "/usr/share/nixie/nixie.conf"}
+    assert installed - plain == {"/etc/nixie/nixie.conf"}, "the package's postinst writes it"
     assert {"/usr/bin/nixie", "/etc/nixie/nixie.conf", "/usr/share/nixie/alerts.yml", "/usr/share/nixie/grafana.json",
             "/usr/share/man/man1/nixie.1", "/usr/share/bash-completion/completions/nixie"} <= installed
 
@@ -43,6 +43,7 @@ mkfifo /said
 setpriv --reuid nixie --regid nixie --init-groups \\
     nixie serve --config /etc/nixie/nixie.conf --http 127.0.0.1:0 --amqp off >/said 2>/log &
 read -r listening http address </said
+export NIXIE_TOKEN_FILE=/etc/nixie/token
 nixie --server "http://$address" enqueue letters hello
 nixie --server "http://$address" work letters --until-empty -- cat
 kill $!
@@ -71,7 +72,8 @@ def test_installing_starts_no_server(package, booted):
     """A machine that is to become a cluster node must not serve before `nixie init`."""
     with open(package, "rb") as content:
         booted("cat >/nixie.deb; rm -f /usr/sbin/policy-rc.d; apt-get install --yes --no-install-recommends /nixie.deb", stdin=content)
-    assert booted("systemctl is-active nixie || systemctl is-enabled nixie || ls -A /var/lib/nixie").split() == ["inactive", "disabled"]
+    assert booted("systemctl is-active nixie || systemctl is-enabled nixie || ls -A /var/lib/nixie").split() == [
+        "inactive", "disabled", "initialized"]
 
 
 def test_the_unit_is_hardened(package, tmp_path):
