@@ -6,8 +6,8 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names
 
-# The queue defaults that `nixie init` writes: protection, eight attempts and three objectives. `settings` overrides them. Put `pager`,
-# `chat` and `heartbeat` into secrets.settings.
+# The queue defaults that `nixie init` writes: protection with eight attempts. `settings` overrides them. Put `pager`, `chat` and
+# `heartbeat` into secrets.settings.
 recommended: false
 
 # Server settings by name (docs/reference/settings.md), such as `ambient-credentials: aws`. A list gives several values.

@@ -46,8 +46,6 @@ spec:
             # A subdirectory belongs to the server's user, unlike the root of the volume.
             - --data=/var/lib/nixie/data
             - --token-file=/etc/nixie/secrets/token/token
-            # A sidecar or a forwarded port makes remote clients look local.
-            - --trust-loopback=off
             {{- range $port, $number := $ports }}
             - --{{ eq $port "status" | ternary "status-http" $port }}=0.0.0.0:{{ $number }}
             {{- end }}
@@ -77,9 +75,6 @@ spec:
             - --default.protect=true
             - --default.final_rejections=true
             - --default.max_retries=8
-            - --default.objectives.finish_seconds=1h
-            - --default.objectives.dead_share=5%
-            - --default.objectives.triage_seconds=1d
             {{- end }}
             {{- with include "nixie.settings" . }}{{ trim . | nindent 12 }}{{ end }}
           env:
