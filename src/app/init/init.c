@@ -258,11 +258,16 @@ static bool read_token(const char *path, struct buf *out) {
     return ok;
 }
 
+/* No client can rely on the token that the package generated, because its server has never run. */
+static bool has_unused_package_token(const struct init *n) {
+    return n->is_new && system_is_package_config(buf_span(&n->existing));
+}
+
 static bool plan_given_token(struct init *n) {
     const struct setup *s = &n->setup;
     if (!read_token(n->token_file, &n->token))
         return false;
-    if (!n->needs_token || !path_exists(s->token))
+    if (!n->needs_token || !path_exists(s->token) || has_unused_package_token(n))
         return true;
     struct buf own;
     buf_init(&own, SIZE_MAX);
@@ -368,7 +373,7 @@ static bool generate_token(struct buf *out) {
 }
 
 static bool add_token(struct init *n) {
-    if (path_exists(n->setup.token))
+    if (path_exists(n->setup.token) && !(n->token_file != NULL && has_unused_package_token(n)))
         return true;
     n->is_token_generated = n->token_file == NULL;
     if (n->is_token_generated && !generate_token(&n->token))
@@ -457,7 +462,8 @@ static void print_empty_data(const struct setup *s) {
 }
 
 static void print_token_note(const struct init *n) {
-    if (n->setup.cluster != NULL && n->is_token_generated)
+    if (n->setup.cluster != NULL &&
+        (n->is_token_generated || (n->token_file == NULL && has_unused_package_token(n))))
         printf(
             "\nAll nodes need the same token, and %s is a new one. Pass a copy to the other\n"
             "nodes with --token-file. If the cluster already has a token, put that into this file instead.\n",

@@ -29,8 +29,23 @@ static const char *dist_file_text(const char *name) {
     return f->text;
 }
 
+/* debian/nixie.postinst activates two lines of the plain file. */
+bool system_is_package_config(struct span text) {
+    struct buf expected;
+    buf_init(&expected, SIZE_MAX);
+    for (const char *p = dist_file_text("nixie.conf"); *p != '\0'; p++) {
+        buf_add_byte(&expected, (uint8_t)*p);
+        if (span_starts_with(span_str(p), "\n#require-data ") ||
+            span_starts_with(span_str(p), "\n#token-file "))
+            p++;
+    }
+    const bool is_equal = span_equal(text, buf_span(&expected));
+    buf_release(&expected);
+    return is_equal;
+}
+
 bool system_is_default_config(struct span text) {
-    return span_equal_str(text, dist_file_text("nixie.conf"));
+    return span_equal_str(text, dist_file_text("nixie.conf")) || system_is_package_config(text);
 }
 
 /* `words` ends with NULL. */

@@ -19,6 +19,8 @@ struct system {
 bool system_inspect(struct system *ret) MUST_CHECK;
 /* True for the nixie.conf that the package and `make install` bring. */
 bool system_is_default_config(struct span text);
+/* The same for the file that a first installation of the Debian package writes, together with a token. */
+bool system_is_package_config(struct span text);
 
 /* Adds whichever of the user, the program and the units is missing. The user is never removed again. */
 bool system_install(struct system *system, struct changes *c) MUST_CHECK;

@@ -56,7 +56,15 @@ static void check_clock(const struct service *s, bool is_for_alerts, doctor_foun
         f.is_certain = status.grace_until - s->now < URGENT_MS;
         found(ctx, &f);
     }
-    if (status.is_restored) {
+    if (status.holds_outbound) {
+        f = warning(
+            "D111",
+            status.is_restored
+                ? "this server was restored: no source or webhook runs, retention is on hold, and expired messages are withheld"
+                : "this server was salvaged: no source or webhook runs",
+            "export or redrive the letters that you need; then, unless this is a rehearsal: nixie clock release");
+        found(ctx, &f);
+    } else if (status.is_restored) {
         f = warning(
             "D111",
             "the retention of restored data is on hold, and its expired messages are withheld",

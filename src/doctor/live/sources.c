@@ -74,7 +74,9 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
     source_credential_findings(s, found, ctx);
     if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)
         add(&sink, "D61", SEVERITY_WARN,
-            s->state == SOURCE_PAUSED ? "run nixie source resume" : "set outbound = on and reload",
+            s->state == SOURCE_PAUSED ? "run nixie source resume"
+            : s->is_held ? "unless this restored server is a rehearsal, run nixie clock release"
+                         : "set outbound = on and reload",
             "the source is %s, and %s", source_state_name(s->state), advice.effect_of_pause);
     if (s->lag >= ALERT_LAG_DEFAULT)
         add(&sink, "D62", SEVERITY_WARN,
