@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/clock_guard.h"
 #include "outbound/webhook_client.h"
 #include "service/service.h"
 
@@ -100,7 +101,8 @@ static void call_unless_pager_fails(struct heartbeat *h) {
 
 void heartbeat_turn(struct heartbeat *h, int64_t now) {
     struct service *s = h->service;
-    if (h->target.url[0] == '\0' || s->is_outbound_off || s->draining || now == 0)
+    if (h->target.url[0] == '\0' || s->is_outbound_off || s->draining || now == 0 ||
+        engine_holds_outbound(s->engine)) /* a rehearsal must not hide that the original is down */
         return;
     /* The first call waits for a whole interval, so that a server that keeps crashing makes none. */
     if (h->due_at == 0 || h->due_at - now > INTERVAL_MS)

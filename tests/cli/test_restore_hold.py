@@ -1,6 +1,7 @@
 """A restored or salvaged server runs no source or webhook until it is released, unless it has replaced a data directory."""
 import pytest
 
+from lib.alerting import Timeline
 from lib.client import Client
 from lib.observe import eventually
 from lib.server import run
@@ -49,6 +50,16 @@ def test_webhooks_wait_for_the_release_but_alerts_do_not(start, tmp_path, method
         server.restart()
         Client(server).queue("events").enqueue("later")
         eventually(lambda: Client(server).queue("events").counts()["succeeded"] == 2)
+
+
+def test_a_rehearsal_does_not_call_the_heartbeat(start, tmp_path):
+    with Endpoint(200) as heartbeat:
+        timeline = Timeline(start("--heartbeat", heartbeat.url, data=copy_data(start(), tmp_path, "restore")))
+        timeline.wait(*[60] * 5)
+        assert heartbeat.received == []
+        release(timeline.server)
+        timeline.wait(60, 60)
+        heartbeat.take()
 
 
 @pytest.mark.parametrize("method", ["replace", "salvage and replace"])
