@@ -4,6 +4,7 @@ import itertools
 from lib.client import Client
 
 SERVER_TOKEN = "the-server-token"
+GUEST = "--amqp-user", "guest:guest"  # for AMQP clients with their default login, on a server with a token
 ROLES = ["monitor", "read", "produce", "consume", "operate", "admin"]
 ALLOWED = {
     "inspect": set(ROLES),

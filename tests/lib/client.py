@@ -102,6 +102,12 @@ def without_exact(thing):
     return {k: v for k, v in thing.items() if (not k.endswith("_ms") or k == "duration_ms") and k != "envelope_base64"}
 
 
+def without_recent_figures(queue):
+    """The queue object without the figures that count from the server's start."""
+    objectives = {k: v for k, v in queue.get("objectives", {}).items() if k not in ("dead_share_last_hour", "dead_last_hour")}
+    return {**queue, "objectives": objectives}
+
+
 def check_death(m):
     """The death record of a dead or discarded message."""
     d = without_exact(m["death"])

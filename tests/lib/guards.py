@@ -2,7 +2,7 @@
 import itertools
 import threading
 
-from lib.client import Client, at
+from lib.client import Client, at, without_recent_figures
 
 numbers = itertools.count(1)
 HOUR = 3600
@@ -49,7 +49,8 @@ class World:
     def seen(self):
         """What may not change by a restart."""
         infos = [self.client.get("/queues/" + name).json for name in sorted(self.client.queues)]
-        return [{k: v for k, v in i.items() if k not in ("policy", "slowdown", "suspended", "health")} for i in infos]
+        return [{k: v for k, v in without_recent_figures(i).items() if k not in ("policy", "slowdown", "suspended", "health")}
+                for i in infos]
 
     def close(self):
         self.client.close()

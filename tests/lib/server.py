@@ -20,6 +20,8 @@ NIXIE = os.environ.get("NIXIE") or str(ROOT / "build" / "nixie")
 # A sanitizer that finds something ends the process with this code, so that no test mistakes it for another failure.
 SANITIZER_EXIT = 86
 
+WITHOUT_OBJECTIVES = tuple(f"--default.objectives.{name}=off" for name in ("finish_seconds", "dead_share", "triage_seconds"))
+
 # With the default of 5 s, a stall of the machine's disk makes reads fail with 503, and a stop with status 70.
 LONG_DISK_TIMEOUT = {"NIXIE_DISK_TIMEOUT": "600"}
 
