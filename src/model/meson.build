@@ -76,6 +76,7 @@ core_sources += files(
   'policy/rules.c',
   'policy/servicebus_settings.c',
   'policy/sqs_settings.c',
+  'policy/sticky_members.c',
   'policy/units.c',
   'policy/value_advice.c',
   'predicate/attribute_filter.c',

@@ -22,7 +22,7 @@ def test_omitted_settings_and_their_secrets_are_kept(own_server, tmp_path):
     assert changes("--keep-omitted", owner="ann") == []
     assert changes("--keep-omitted", owner="bob", push={"url": URL}) == ["owner"]
     assert changes("--keep-omitted", push={"url": URL, "secrets": [secret]}) == []
-    assert set(changes("--dry-run", owner="bob")) >= {"push", "mask", "alerts"}
+    assert changes("--dry-run", owner="bob") == ["alerts"]
     assert changes("--keep-omitted", push=None) == ["push"]
 
 

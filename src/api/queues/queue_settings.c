@@ -9,6 +9,7 @@
 #include "alerts/alerts.h"
 #include "api/queues/dry_run.h"
 #include "api/queues/schedules.h"
+#include "base/json_member.h"
 #include "engine/topology_checks.h"
 #include "model/policy/alert.h"
 #include "model/policy/defaults.h"
@@ -17,6 +18,7 @@
 #include "model/policy/push_policy.h"
 #include "model/policy/servicebus_settings.h"
 #include "model/policy/sqs_settings.h"
+#include "model/policy/sticky_members.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/schedule/hiding.h"
 #include "model/scope.h"
@@ -39,7 +41,8 @@ struct update {
     struct queue_declare declaration;
     struct act act;
     struct span dead_letter_topic, forward_to;
-    bool is_patch, is_dry_run, lists_removals, expires_moved, sets_retention;
+    bool decides_mask; /* so a deleted queue does not pass its own on */
+    bool is_dry_run, lists_removals, expires_moved, sets_retention;
 };
 
 static struct current current_of(struct call *c) {
@@ -270,7 +273,7 @@ static void apply_update(struct call *c, const struct update *u) {
                                         .texts = &u->texts,
                                         .protocols = &protocols,
                                         .is_always_audited = u->declares,
-                                        .is_patch = u->is_patch,
+                                        .is_patch = u->decides_mask,
                                         .may_postpone = true,
                                         .sets_retention = u->sets_retention,
                                         .declaration = u->declares ? &u->declaration : NULL};
@@ -295,7 +298,7 @@ static void apply_update(struct call *c, const struct update *u) {
 /* `patch` is NULL for a PUT. */
 static void put_document(struct call *c, const struct current *q, const struct json *document,
                          const struct json *patch) {
-    struct update u = {.is_patch = patch != NULL,
+    struct update u = {.decides_mask = patch != NULL || json_get(document, "mask") != NULL,
                        .sets_retention =
                            json_get(json_get(patch, "retention"), "dead_seconds") != NULL};
     buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
@@ -322,7 +325,11 @@ void handle_queue_put(struct call *c) {
     if (!call_body(c, false, &document))
         return;
     const struct current q = current_of(c);
-    put_document(c, &q, document, NULL);
+    struct json *stored = q.exists ? json_parse_stored(q.view.texts->extensions) : NULL;
+    struct json *kept = sticky_members_keep(document, stored);
+    put_document(c, &q, kept != NULL ? kept : document, NULL);
+    json_free(kept);
+    json_free(stored);
 }
 
 void handle_queue_patch(struct call *c) {

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "cli/policy/declared.h"
 #include "model/policy/alert.h"
+#include "model/policy/sticky_members.h"
 #include "model/schedule/hiding.h"
 #include "model/source_record.h"
 
@@ -247,12 +248,15 @@ static void begin_put(struct apply *a, struct remote *r, const struct policy_ent
     json_dump_exact(own, &r->body);
     json_free(own);
     json_free(whole);
+    r->body.n--; /* reopens the object */
+    for (const char *const *name = STICKY_MEMBERS; *name != NULL; name++)
+        if (json_is(json_get(e->given, *name), JSON_NULL))
+            buf_printf(&r->body, ",\"%s\":null", *name);
     if (e->protocols != NULL) {
-        r->body.n--; /* reopens the object */
         buf_add_str(&r->body, ",\"protocols\":");
         json_dump(e->protocols, &r->body);
-        buf_add_byte(&r->body, '}');
     }
+    buf_add_byte(&r->body, '}');
 }
 
 static void put(struct apply *a, struct remote *r, const struct policy_entry *e, bool is_dry_run) {
@@ -260,7 +264,7 @@ static void put(struct apply *a, struct remote *r, const struct policy_entry *e,
     if (is_dry_run)
         remote_query(r, "dry_run", "true");
     const char *etag = a->etags[e - a->file.entries];
-    if ((a->was_confirmed || a->keeps_omitted || e->only_declares) && etag[0] != '\0')
+    if ((a->was_confirmed || e->merged != NULL || e->only_declares) && etag[0] != '\0')
         remote_header(r, "If-Match: ", etag);
     remote_run(r, "PUT", 0);
 }
@@ -352,7 +356,7 @@ static int compare_all(struct apply *a) {
         if (code >= 0)
             return code;
         bool is_there = r->status != 404;
-        if (is_there && a->is_dry_run && a->keeps_omitted)
+        if (is_there && json_get(e->given, "push") == NULL)
             masked_push_url_replace(&r->reply);
         const struct json *present = is_there ? json_get(r->reply, "policy") : NULL;
         errors += masked_values_check(a->cli, &a->file, e, present);
@@ -360,10 +364,8 @@ static int compare_all(struct apply *a) {
             return code;
         if (a->keeps_omitted)
             errors += policy_file_keep_omitted(a->cli, &a->file, e, is_there ? r->reply : NULL);
-        else if (json_get(present, "push") != NULL && json_get(e->given, "push") == NULL)
-            cli_note(
-                a->cli,
-                "the file omits a queue's push endpoint, which removes it with its secrets; --keep-omitted keeps it");
+        else
+            errors += policy_file_keep_sticky(a->cli, &a->file, e, present);
         bool other_secrets = is_there &&
                              (has_secret(&e->texts) || has_push(e) || has_masked_schedules(e)) &&
                              would_change(a, e);
@@ -544,7 +546,7 @@ static const struct option_spec options[] = {
      .help = "show and validate the changes without applying them"},
     {.name = "keep-omitted",
      .flag = &keeps_omitted,
-     .help = "keep settings that the file omits, such as a push endpoint"},
+     .help = "keep all settings that the file omits"},
     OPTION_YES(&is_sure),
     OPTION_REASON(&reason),
     OPTION_END,
@@ -583,10 +585,10 @@ const struct command apply_command = {
     .usage = "FILE|- [options]",
     .help =
         "The file is YAML. The top-level key queues maps queue names to policies. Omitted settings are\n"
-        "reset to their defaults; queues that are not listed are unaffected. The command shows the\n"
-        "differences and asks for confirmation before applying them. The key sources maps source names to\n"
-        "definitions; it needs the admin role, and a connection need not work. The key topology, which\n"
-        "nixie dump --all writes, also needs that role.\n",
+        "reset to their defaults, except that only null removes mask and push. Queues that are not listed\n"
+        "are unaffected. The command shows the differences and asks for confirmation before applying them.\n"
+        "The key sources maps source names to definitions; it needs the admin role, and a connection need\n"
+        "not work. The key topology, which nixie dump --all writes, also needs that role.\n",
     .examples =
         "  nixie apply queues.yaml\n"
         "  nixie apply queues.yaml --dry-run\n"

@@ -238,7 +238,8 @@ static const struct option_spec options[] = {
     {.name = "put",
      .value = "FILE",
      .text = &given.policy,
-     .help = "create the queue or replace its policy with the JSON in FILE (-: standard input)"},
+     .help =
+         "create the queue or replace its policy with the JSON in FILE (-: standard input); only null removes mask and push"},
     {.name = "set",
      .value = "NAME=VALUE",
      .list = &given.sets,

@@ -8,6 +8,7 @@
 #include "cli/policy/topology.h"
 #include "cli/text.h"
 #include "model/policy/protocol_settings.h"
+#include "model/policy/sticky_members.h"
 #include "model/policy/units.h"
 #include "model/policy/value_advice.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
@@ -265,6 +266,25 @@ static void note_kept(const struct cli *cli, const struct policy_entry *e,
     json_free(merged);
 }
 
+static size_t compile_merged(const struct cli *cli, const struct policy_file *f,
+                             struct policy_entry *e) {
+    struct field_errors errors = {0};
+    compile_entry(e, e->merged, &errors);
+    for (unsigned i = 0; i < errors.count; i++)
+        policy_file_error(cli, f, e->queue, errors.items[i].field, errors.items[i].message);
+    return errors.count;
+}
+
+size_t policy_file_keep_sticky(const struct cli *cli, const struct policy_file *f,
+                               struct policy_entry *e, const struct json *present) {
+    e->merged = sticky_members_keep(e->given, present);
+    for (const char *const *name = STICKY_MEMBERS; *name != NULL; name++)
+        if (json_get(e->merged, *name) != NULL && json_get(e->given, *name) == NULL)
+            cli_note(cli, "%s: keeps its %s, which the file omits; `%s: null` removes it", e->queue,
+                     *name, *name);
+    return e->merged != NULL ? compile_merged(cli, f, e) : 0;
+}
+
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
                                 struct policy_entry *e, const struct json *queue) {
     struct json *stored = declared_policy_of(queue), *reset = settings_of(e);
@@ -275,12 +295,9 @@ size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file 
     if (json_is(e->protocols, JSON_OBJECT))
         e->protocols = e->merged_protocols =
             keep_omitted(e->protocols, json_get(queue, "protocols"));
-    struct field_errors errors = {0};
-    compile_entry(e, e->merged, &errors);
-    for (unsigned i = 0; i < errors.count; i++)
-        policy_file_error(cli, f, e->queue, errors.items[i].field, errors.items[i].message);
-    if (errors.count == 0)
+    const size_t errors = compile_merged(cli, f, e);
+    if (errors == 0)
         note_kept(cli, e, reset);
     json_free(reset);
-    return errors.count;
+    return errors;
 }

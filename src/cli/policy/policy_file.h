@@ -18,7 +18,7 @@
 struct policy_entry {
     const char *queue;
     const struct json *given;               /* as it stands in the file, NULL: nothing */
-    struct json *merged, *merged_protocols; /* owned; set by policy_file_keep_omitted */
+    struct json *merged, *merged_protocols; /* owned; set by the policy_file_keep functions */
     struct policy policy;
     struct policy_texts texts;
     const struct json *protocols; /* NULL: the queue keeps its protocol settings */
@@ -54,6 +54,11 @@ const struct policy_entry *policy_file_find(const struct policy_file *f, struct 
  * Notes what it keeps inside the entry's mappings. Reports errors, and returns their number. */
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
                                 struct policy_entry *e, const struct json *queue);
+
+/* Completes an entry with the sticky members (model/policy/sticky_members.h) that it omits, as the server would, and notes them.
+ * `present` is the stored policy, or NULL. Reports errors, and returns their number. */
+size_t policy_file_keep_sticky(const struct cli *cli, const struct policy_file *f,
+                               struct policy_entry *e, const struct json *present);
 
 /* Notes the members of a queue or source that keep_omitted_list has found, if any. */
 void policy_file_note_kept(const struct cli *cli, const char *name, const struct buf *members);

@@ -153,5 +153,5 @@ def test_a_revoked_session_stays_revoked_after_compaction(start):
 
 def test_the_audit_log_names_changed_settings(world):
     queue = world.queue(mask=["payload"])
-    queue.put(lease_seconds=60, alerts=[{"kind": "rate", "url": f"http://127.0.0.1:{world.server.port}/credential"}])
+    queue.put(lease_seconds=60, alerts=[{"kind": "rate", "url": f"http://127.0.0.1:{world.server.port}/credential"}], mask=None)
     assert world.client.get("/audit").json["entries"][-1]["result"] == 'lease_seconds: 300 -> 60, alerts, mask: ["payload"] -> null'
