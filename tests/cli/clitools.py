@@ -41,9 +41,15 @@ class Cli:
         assert done.returncode == 0, (done.returncode, done.stderr)
         return [json.loads(line) for line in done.stdout.splitlines()]
 
-    def table(self, *args, **options):
+    def partly(self, *args, **options):
+        """The command must have a partial result; returns its output's lines as JSON."""
+        done = self.run(*args, **options)
+        assert done.returncode == 3 and done.stderr.startswith("nixie: "), (done.returncode, done.stderr)
+        return [json.loads(line) for line in done.stdout.splitlines()]
+
+    def table(self, *args, code=0, **options):
         done = self.run(*args, "-o", "table", **options)
-        assert done.returncode == 0, done.stderr
+        assert done.returncode == code, done.stderr
         return done.stdout.splitlines()
 
     def fails(self, code, *args, **options):

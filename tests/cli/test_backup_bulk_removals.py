@@ -28,7 +28,7 @@ def test_each_bulk_removal_has_an_undo_point(start, tmp_path):
         eventually(lambda: (follower.manifest() or {}).get("audit_entry"))
         harmless = ("queues", "b", "--set", "retention.dead_seconds=14d")
         for command in harmless, *mistakes.values(), ("queues", "b", "--delete"):
-            run(*command, env=server_env(server)).check_returncode()
+            run(*command, *["--yes"] * ("--yes" not in command), env=server_env(server)).check_returncode()
         follower.catch_up(server)
     listed = map(json.loads, run("backup", follower.folder, "--list").stdout.splitlines())
     points = {item["before"]: item["path"] for item in listed if "before" in item}

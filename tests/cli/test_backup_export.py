@@ -20,9 +20,9 @@ def content(messages):
     return [{name: m.get(name) for name in CONTENT} for m in messages]
 
 
-def export(queue, folder, file, *options):
+def export(queue, folder, file, *options, code=0):
     done = run("export", queue, "--from", folder, "--to", file, *options, env=NO_SERVER)
-    assert done.returncode == 0, done
+    assert done.returncode == code, done
     return [json.loads(line) for line in file.read_text().splitlines()[1:]]
 
 
@@ -91,7 +91,7 @@ def test_an_amqp_consumer_gets_the_same_messages_after_a_purge(tmp_path):
         backup(server, folder)
         export("q", folder, file)
         assert load(server, file) == (0, 3)
-        assert "3 skipped" in run("import", file, "--yes", env=server_env(server)).stderr
+        assert "3 skipped" in run("import", file, "--queue", "other", "--yes", env=server_env(server)).stderr
         channel.queue_purge("q")
         assert load(server, file) == (3, 0)
         for body, properties in sent:
@@ -127,14 +127,14 @@ def test_every_state_is_exported_and_no_time_passes(tmp_path):
     def statuses(messages):
         return [(m["payload"], m["status"]) for m in messages]
 
-    assert statuses(export("q", folder, file)) == [
+    assert statuses(export("q", folder, file, code=3)) == [
         ("dead", "dead"), ("processing", "processing"), ("pending", "pending"), ("delayed", "pending"), ("parked", "parked"),
         ("moved and held", "dead"), ("moved", "dead")]
     with Server(tmp_path / "other") as other:
         client = Client(other, now=at(10))
         client.queue("taken").batch([{"payload": "x"}] * 7)  # some of the ids
         assert load(other, file, "--queue", "q") == (7, 0)
-        assert statuses(export("q", folder, file, "--state", "succeeded", "--state", "discarded")) == [
+        assert statuses(export("q", folder, file, "--state", "succeeded", "--state", "discarded", code=3)) == [
             ("succeeded", "succeeded"), ("discarded", "discarded")]
         assert load(other, file) == (2, 0)
         q = client.queue("q")

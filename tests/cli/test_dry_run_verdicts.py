@@ -114,7 +114,7 @@ def test_a_reader_previews_a_policy_file(site, role, scope, flags):
 
 def test_a_reader_previews_a_servicebus_import(site):
     file = site.write(json.dumps({"UserConfig": {"Namespaces": [{"Queues": [{"Name": "d"}]}]}}))
-    dry, real = site.both("import-servicebus", "--strict", file, role="monitor")
+    dry, real = site.both("import-servicebus", file, role="monitor")
     report = json.loads(dry.stdout)
     assert (dry.returncode, report["validated"], report["queues"]["made"]) == (0, False, 1) and "not validated" in dry.stderr
     assert real.returncode != 0 and "401" in real.stderr and site.admin.get("/queues/d").status == 404
@@ -143,7 +143,7 @@ DEFINITIONS = {
 @pytest.mark.parametrize("definitions, refusal", DEFINITIONS.values(), ids=DEFINITIONS)
 def test_import_rabbitmq(site, definitions, refusal):
     site.admin.queue("old").put(protocols={"amqp": {"arguments": {}}})
-    site.check(refusal, "import-rabbitmq", "--strict", site.write(json.dumps(definitions)))
+    site.check(refusal, "import-rabbitmq", site.write(json.dumps(definitions)))
 
 
 def test_import_sqs(site, tmp_path):
@@ -157,7 +157,7 @@ def test_import_sqs(site, tmp_path):
         redrive = {"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn + dlq, "maxReceiveCount": receives})}
         for name, members in (queue, redrive), (dlq, attributes):
             (tmp_path / f"{name}.json").write_text(json.dumps({"Attributes": {"QueueArn": arn + name, **members}}))
-        site.check(refusal, "import-sqs", "--strict", tmp_path / f"{queue}.json", tmp_path / f"{dlq}.json")
+        site.check(refusal, "import-sqs", tmp_path / f"{queue}.json", tmp_path / f"{dlq}.json")
 
 
 def test_import_servicebus(site):
@@ -172,7 +172,7 @@ def test_import_servicebus(site):
         ({"Queues": [{"Name": "b", "Properties": {"ForwardTo": "a", "RequiresSession": True}}]}, "sessions"),
         ({"Queues": [{"Name": "c", "Properties": {"ForwardDeadLetteredMessagesTo": "closed"}}]}, "refuses"),
     ]:
-        site.check(refusal, "import-servicebus", "--strict", site.write(json.dumps({"UserConfig": {"Namespaces": [entities]}})))
+        site.check(refusal, "import-servicebus", site.write(json.dumps({"UserConfig": {"Namespaces": [entities]}})))
 
 
 def test_import_of_letters(site):
@@ -183,9 +183,9 @@ def test_import_of_letters(site):
     site.check(None, "import", site.file, "--yes")
 
 
-@pytest.mark.parametrize("flags", [(), ("--resend-only",)])
+@pytest.mark.parametrize("flags", [(), ("--discard",)])
 def test_seek(site, flags):
-    for limit, refusal in (3, None), (2, "only 2 of" if flags else "queue full"):
+    for limit, refusal in (3, None), (2, "queue full" if flags else "only 2 of"):
         queue = site.admin.queue(f"limit-{limit}")
         queue.batch([{"payload": "x"}] * 3)
         queue.settle([{"id": m["id"], "action": "succeed"} for m in queue.claim_many(3)])

@@ -12,8 +12,10 @@ def test_an_export_warns_of_letters_in_flight(start):
     work.fail(work.claim())
 
     def export():
-        return run("export", work.name, "--server", f"{client.server.host}:{client.server.port}", timeout=90).stderr
+        return run("export", work.name, "--server", f"{client.server.host}:{client.server.port}", timeout=90)
 
-    assert export() == "nixie: export: work: 1 letter exported\n"
+    whole = export()
+    assert (whole.returncode, whole.stderr) == (0, "nixie: export: work: 1 letter exported\n")
     dead.claim(lease_seconds=600)
-    assert "they held 1 at its start" in export()
+    partial = export()
+    assert partial.returncode == 3 and "they held 1 at its start" in partial.stderr

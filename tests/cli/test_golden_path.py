@@ -152,15 +152,15 @@ class Path:
         self.steps[-1]["commands"].append(args[0])
         self.commands.append(shape(args))
 
-    def do(self, *args):
+    def do(self, *args, code=0):
         """Runs a command; returns its output as JSON values, and what it said to people."""
         self.note(args)
         done = self.cli.run(*args)
-        assert done.returncode == 0, (args, done.returncode, done.stdout[-500:], done.stderr)
+        assert done.returncode == code, (args, done.returncode, done.stdout[-500:], done.stderr)
         return [json.loads(line) for line in done.stdout.splitlines()], done.stderr
 
-    def one(self, *args):
-        [value], _ = self.do(*args)
+    def one(self, *args, code=0):
+        [value], _ = self.do(*args, code=code)
         return value
 
     def start(self, *args):
@@ -330,7 +330,7 @@ def the_audit(path, scene, key, job_id):
 def in_again(path, file, elsewhere):
     """The letters as they were, on a server of one's own; where they came from nothing changes."""
     before = get(path.cli, "/queues/orders")
-    assert path.one("import", file, "--yes")["known"] == HIT and get(path.cli, "/queues/orders") == before
+    assert path.one("import", file, "--yes", code=3)["known"] == HIT and get(path.cli, "/queues/orders") == before
     there = Cli(f"http://{elsewhere.host}:{elsewhere.port}", path.cli.tmp)
     assert there.ok("import", file, "--yes")[0]["imported"] == HIT
     again = path.cli.tmp / "again.ndjson"

@@ -14,26 +14,26 @@ def rabbit(own_server):
 
 
 def test_a_real_export(rabbit):
-    dry = rabbit.table("import-rabbitmq", FILE, "--dry-run")
+    dry = rabbit.table("import-rabbitmq", FILE, "--dry-run", code=3)
     assert [" ".join(line.split()) for line in dry[:6]] == [
         "vhosts 3 to make, 1 there already", "policies 3 to make", "exchanges 6 to make", "queues 9 to make", "bindings 7 to make",
         "not carried 13"]
     assert "  queue 'log' in vhost '/': invalid arg 'x-queue-type': streams are not supported" in dry
     assert rabbit.ok("queues") == []
-    done = rabbit.table("import-rabbitmq", FILE, "--reason", "we move")
+    done = rabbit.table("import-rabbitmq", FILE, "--reason", "we move", code=3)
     assert [" ".join(line.split()) for line in done[:2]] == ["vhosts 3 made, 1 there already", "policies 3 made"]
     assert done[5:] == dry[5:]
-    again = rabbit.ok("import-rabbitmq", FILE)[0]
+    again = rabbit.partly("import-rabbitmq", FILE)[0]
     assert again["queues"] == {"made": 0, "changed": 0, "there": 9} and again["dry_run"] is False
     assert {q["queue"] for q in rabbit.ok("queues")} >= {"orders.new", "//shop/orders", "///staging/orders"}
     assert {e["reason"] for e in rabbit.ok("audit") if e["action"] == "policy_changed"} == {"we move"}
 
 
-def test_strict(rabbit, tmp_path):
-    assert rabbit.run("import-rabbitmq", FILE, "--strict").returncode == 1
+def test_only_a_whole_import_exits_with_0(rabbit, tmp_path):
+    assert rabbit.run("import-rabbitmq", FILE).returncode == 3
     file = tmp_path / "small.json"
     file.write_text(json.dumps({"queues": [{"name": "q", "durable": True, "auto_delete": False, "arguments": {}}]}))
-    assert rabbit.ok("import-rabbitmq", file, "--strict")[0]["queues"]["made"] == 1
+    assert rabbit.ok("import-rabbitmq", file)[0]["queues"]["made"] == 1
 
 
 def test_standard_input_and_a_vhost(rabbit):
@@ -44,12 +44,13 @@ def test_standard_input_and_a_vhost(rabbit):
 
 
 def test_a_dump_can_be_taken_in_again(rabbit, tmp_path):
-    rabbit.ok("import-rabbitmq", FILE)
+    rabbit.partly("import-rabbitmq", FILE)
     done = rabbit.run("dump", "--rabbitmq")
     assert done.returncode == 0
     file = tmp_path / "dump.json"
     file.write_text(done.stdout)
-    report = rabbit.ok("import-rabbitmq", file)[0]
+    report = rabbit.partly("import-rabbitmq", file)[0]
+    assert [item["why"].endswith("has no effect") for item in report["not_carried"]] == [True]
     assert report["queues"] == {"made": 0, "changed": 0, "there": 9} and report["bindings"]["there"] == 7
     done = rabbit.run("dump", "--rabbitmq", "--vhost", "shop")
     assert {q["name"] for q in json.loads(done.stdout)["queues"]} == {"orders", "lost"}

@@ -61,7 +61,7 @@ def test_a_queue_is_as_create_queue_makes_it(sqs, own_server, folder):
     dry = sqs.ok("import-sqs", files, "--dry-run")[0]
     assert dry == {"dry_run": True, "queues": {"made": 4, "there": 0}, "not_carried_count": 0, "not_carried": []}
     assert sqs.ok("queues") == []
-    assert sqs.ok("import-sqs", files, "--strict")[0]["queues"] == {"made": 4, "there": 0}
+    assert sqs.ok("import-sqs", files)[0]["queues"] == {"made": 4, "there": 0}
     boto = connect(own_server)
     boto.create_queue(QueueName="b", Attributes={**others, "RedrivePolicy": redrive("m")})
     boto.create_queue(QueueName="l", Attributes={"RedriveAllowPolicy": allow})
@@ -76,7 +76,7 @@ def test_a_queue_is_as_create_queue_makes_it(sqs, own_server, folder):
 def test_fifo_queues(sqs, own_server, folder):
     fifo = {"FifoQueue": "true", "ContentBasedDeduplication": "true", "DeduplicationScope": "messageGroup", "FifoThroughputLimit": "perMessageGroupId"}
     files = folder(a=printed("a.fifo", RedrivePolicy=redrive("dead.fifo"), **fifo), dead=printed("dead.fifo", **fifo))
-    assert sqs.ok("import-sqs", files, "--strict")[0]["queues"]["made"] == 2
+    assert sqs.ok("import-sqs", files)[0]["queues"]["made"] == 2
     client = connect(own_server)
     url = client.get_queue_url(QueueName="a.fifo")["QueueUrl"]
     got = client.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]
@@ -85,11 +85,11 @@ def test_fifo_queues(sqs, own_server, folder):
 
 def test_a_second_import_changes_nothing(sqs, own_server, folder):
     files = folder(a=printed("a", RedrivePolicy=redrive("b"), Policy='{"Version":"2012-10-17"}'), b=printed("b"))
-    sqs.ok("import-sqs", files)
+    sqs.partly("import-sqs", files)
     connect(own_server).set_queue_attributes(QueueUrl="b", Attributes={"VisibilityTimeout": "77"})
     before, audit = policies(sqs), sqs.ok("audit")
     for options in ([], ["--dry-run"]):
-        again = sqs.ok("import-sqs", files, *options)[0]
+        again = sqs.partly("import-sqs", files, *options)[0]
         assert again["queues"] == {"made": 0, "there": 1}
         assert "different value for attribute VisibilityTimeout" in why(again)["queue 'b'"]
     assert policies(sqs) == before and sqs.ok("audit") == audit
@@ -116,10 +116,10 @@ def test_what_cannot_be_carried(sqs, folder):
         twin=printed("twin"), twin2=printed("twin").replace("eu-west-1", "us-east-1"), again=printed("twin"),
         self=printed("self", RedrivePolicy=redrive("self")),
         ring1=printed("ring1", RedrivePolicy=redrive("ring2")), ring2=printed("ring2", RedrivePolicy=redrive("ring1")))
-    dry = sqs.ok("import-sqs", files, "--dry-run")[0]
-    done = sqs.run("import-sqs", files, "--strict")
+    dry = sqs.partly("import-sqs", files, "--dry-run")[0]
+    done = sqs.run("import-sqs", files)
     report = json.loads(done.stdout)
-    assert done.returncode == 1 and why(dry) == why(report) and dry["queues"] == report["queues"] == {"made": 4, "there": 0}
+    assert done.returncode == 3 and why(dry) == why(report) and dry["queues"] == report["queues"] == {"made": 4, "there": 0}
     assert set(policies(sqs)) == {"kms", "open", "new", "twin"}
     back = "its dead letters would come back to it"
     assert why(report) == {
@@ -130,7 +130,7 @@ def test_what_cannot_be_carried(sqs, folder):
         "queue 'wrong'": "Invalid value for the parameter DelaySeconds.",
         "queue 'twin'": f"{ARN.replace('eu-west-1', 'us-east-1')}twin has the same name as {ARN}twin",
         "queue 'self'": back, "queue 'ring1'": back, "queue 'ring2'": back}
-    assert "  Sparkle of queue 'new': Nixie does not know this attribute" in sqs.table("import-sqs", files)
+    assert "  Sparkle of queue 'new': Nixie does not know this attribute" in sqs.table("import-sqs", files, code=3)
 
 
 YAML = f"Attributes:\n  DelaySeconds: '0'\n  QueueArn: {ARN}%s\n  RedrivePolicy: '%s'\n"
@@ -188,7 +188,7 @@ def test_a_server_with_access_keys(start, folder, tmp_path):
     assert "Check your AWS Secret Access Key" in cli.fails(6, "import-sqs", files, env=wrong)
     for token in ({}, {"NIXIE_TOKEN": "a-token"}):
         key = {"AWS_ACCESS_KEY_ID": "KEY", "AWS_SECRET_ACCESS_KEY": "a-secret", **token}
-        assert cli.ok("import-sqs", files, env=key)[0]["queues"] == {"made": 0 if token else 2, "there": 2 if token else 0}
+        assert cli.partly("import-sqs", files, env=key)[0]["queues"] == {"made": 0 if token else 2, "there": 2 if token else 0}
 
 
 def test_a_server_without_sqs(fake):

@@ -15,14 +15,14 @@ def servers(start):
     return old, new
 
 
-def move(servers, tmp_path, *queues):
+def move(servers, tmp_path, *queues, code=0):
     """Returns the exports' messages to the user."""
     (old, new), folder, said = servers, tmp_path / "backup", ""
     backup(old, folder)
     for queue in queues:
         exported = run("export", queue, "--from", folder, "--to", tmp_path / queue)
         imported = run("import", tmp_path / queue, "--yes", env=server_env(new))
-        assert exported.returncode == imported.returncode == 0, (exported, imported)
+        assert (exported.returncode, imported.returncode) == (code, 0), (exported, imported)
         said += exported.stderr
     return said
 
@@ -70,4 +70,4 @@ def test_the_export_names_keys_that_were_parked_by_hand(servers, tmp_path):
         queue.put()
         queue.park("a")
     old.enqueue("held", key="a")
-    assert "nixie park (1)" in move(servers, tmp_path, "ledger") and drain(new) == []
+    assert "nixie park (1)" in move(servers, tmp_path, "ledger", code=3) and drain(new) == []

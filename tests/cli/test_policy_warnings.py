@@ -20,11 +20,11 @@ def retention(cli) -> int | None:
     return cli.api("GET").json()["policy"]["retention"]["dead_seconds"]
 
 
-def test_a_script_is_warned_and_proceeds(cli, mistake):
+def test_a_script_is_warned_and_needs_yes(cli, mistake):
     if mistake[0] == "apply":
         assert "discards 3 dead letters" in cli.run(*mistake, "--dry-run").stderr and retention(cli) is None
-        mistake.append("--yes")
-    done = cli.run(*mistake)
+    assert "--yes" in cli.fails(2, *mistake) and retention(cli) is None
+    done = cli.run(*mistake, "--yes")
     assert done.returncode == 0 and "discards 3 dead letters" in done.stderr and json.loads(done.stdout)["queue"] == cli.queue
     assert retention(cli) == 1400 and "warning" not in cli.run(*mistake).stderr
 
@@ -45,10 +45,11 @@ def test_the_printed_command_undoes_a_pattern_policy(cli, by_deletion):
     pattern = f"^{cli.queue}$"
     if by_deletion:
         cli.ok("policy", "put", "generous", pattern, '{"max-length": 100}', "--priority", "1")
-    done = cli.run("policy", "put", "strict", pattern, '{"max-length": 1}')
+    done = cli.run("policy", "put", "strict", pattern, '{"max-length": 1}', "--yes")
     if by_deletion:
         assert done.stderr == ""
-        done = cli.run("policy", "delete", "generous")
+        cli.fails(2, "policy", "delete", "generous")
+        done = cli.run("policy", "delete", "generous", "--yes")
     assert done.returncode == 0 and "discards 2 pending messages" in done.stderr
     cli.ok("policy", "delete", "strict")
     undo = shlex.split(done.stderr.split("run: nixie ")[1])
@@ -68,7 +69,7 @@ def test_an_import_counts_the_removals_of_its_policies(cli):
     cli.policy(protocols={"amqp": {"arguments": {}}})
     cli.put("a", "b", "c")
     definitions = json.dumps({"policies": [{"name": "imported", "pattern": f"^{cli.queue}$", "definition": {"max-length": 1}}]}).encode()
-    for flags, pending in (["--dry-run"], 3), ([], 1):
+    for flags, pending in (["--dry-run"], 3), (["--yes"], 1):
         done = cli.run("import-rabbitmq", "-", *flags, stdin=definitions)
         assert done.returncode == 0 and done.stderr.count("discards 2 pending messages") == 1 and counts(cli)["pending"] == pending
     cli.ok("policy", "delete", "imported")
@@ -76,5 +77,5 @@ def test_an_import_counts_the_removals_of_its_policies(cli):
 
 def test_no_undo_is_promised_for_an_older_server(fake):
     old = fake(lambda _, path, __: (422, {}) if "removals" in path else (200, {"discards": 437}))
-    done = old.cli.run("queues", "orders", "--set", "retention.dead_seconds=14")
+    done = old.cli.run("queues", "orders", "--set", "retention.dead_seconds=14", "--yes")
     assert done.returncode == 0 and "permanently deletes 437 dead letters" in done.stderr and "undiscard" not in done.stderr

@@ -4,7 +4,7 @@ from deadtools import Terminal
 
 def test_a_confirmed_seek_discards_only_what_it_showed(cli):
     cli.put("a", "b")
-    terminal = Terminal(cli, "seek", cli.queue, "now")
+    terminal = Terminal(cli, "seek", cli.queue, "now", "--discard")
     terminal.until(r"permanently discards 2 unfinished messages .* Retention reaches back that far. Continue\? \[y/N\]")
     cli.put("later")
     terminal.type("y\n")

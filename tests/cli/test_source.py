@@ -164,7 +164,7 @@ def test_sent_letters_are_exported_and_recalled(nixie, cli, tmp_path):
     nixie.cli.fails(4, "source", "recall", "orders", "--all")
     assert "3 of the job's letters were left out" in nixie.cli.fails(4, "source", "recall", "orders", "--job", str(job["id"]))
     nixie.cli.ok("export", "orders", "--to", tmp_path / "recalled.ndjson")
-    cli.ok("import", "--yes", "--dry-run", tmp_path / "recalled.ndjson")
+    cli.ok("import", "--yes", "--dry-run", "--queue", cli.queue, tmp_path / "recalled.ndjson")
 
 
 def test_return_asks_first(nixie):

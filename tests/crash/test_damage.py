@@ -92,7 +92,7 @@ def test_a_dead_letter_is_shown_but_neither_sent_nor_exported(server):
     for refusal in (q.replay(damaged, expect=409), q.edit(damaged, payload="new", expect=422)):
         assert "damaged" in str(refusal)
     exported = cli(server, "export", "q")
-    assert exported.returncode == 0 and "is not exported" in exported.stderr
+    assert exported.returncode == 3 and "is not exported" in exported.stderr
     for text in (exported.stdout, q.client.raw("GET", q.path + "/export").body):
         assert [line["id"] for line in map(json.loads, text.splitlines()) if "id" in line] == [intact["id"]]
 
@@ -128,7 +128,7 @@ def test_backup_and_restore_lose_only_that_message(server, tmp_path):
     assert file.name in backup(server, tmp_path / "backup")
     assert file.name in restore(tmp_path / "backup", expect=1)
     exported = run("export", "q", "--from", tmp_path / "backup")
-    assert file.name in exported.stderr and exported.stdout.count("x" * 1000) == 299
+    assert exported.returncode == 3 and file.name in exported.stderr and exported.stdout.count("x" * 1000) == 299
     restore(tmp_path / "backup", tmp_path / "restored", expect=3)
     with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
         q = Client(restored).queue("q")

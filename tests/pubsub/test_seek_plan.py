@@ -19,8 +19,8 @@ def test_the_plan_of_a_seek_to_a_snapshot(bench):
         server = bench.api.server
         return json.loads(run("seek", queue, "--snapshot", snapshot, *flags, "--json", "--server", f"{server.host}:{server.port}").stdout)
 
-    plan = seek("--dry-run")
+    plan = seek("--discard", "--dry-run")
     assert (plan["discarded"], plan["restored"], plan["retention_reaches"]) == (1, 1, True)
-    assert seek("--resend-only", "--dry-run")["discarded"] == 0
-    assert seek("--yes") == {"discarded": 1, "restored": 1}
+    assert seek("--dry-run")["discarded"] == 0
+    assert seek("--discard", "--yes") == {"discarded": 1, "restored": 1}
     assert texts(drain(behind)) == ["new"]

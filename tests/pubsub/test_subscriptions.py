@@ -5,6 +5,7 @@ import pytest
 
 from lib.client import T0, encode
 from lib.client import Client as HttpClient
+from lib.observe import eventually
 from lib.pubsub import Client, RpcError
 from lib.server import refused, run
 
@@ -167,6 +168,15 @@ def test_deleting_keeps_dead_letters_but_not_the_backlog(shop, pubsub, client, p
     assert len(shop.pull()) == 1
     actions = [e["action"] for e in client.get(f"/audit?queue={encode(shop.queue)}").json["entries"]]
     assert sorted(actions) == ["queue_changed", "queue_created", "queue_created", "queue_deleted", "subscribed", "subscribed"]
+
+
+def test_deleting_keeps_a_redriven_message_as_a_dead_letter(shop, pubsub, client):
+    shop.create()
+    queue = client.queue(shop.queue)
+    letter = queue.dead()
+    queue.replay(letter)
+    pubsub.call("DeleteSubscription", name=shop.name)
+    eventually(lambda: client.get(f"/messages/{letter['id']}").json.get("status") == "dead")
 
 
 def test_recreating_waits_until_a_large_backlog_is_gone(shop, pubsub):

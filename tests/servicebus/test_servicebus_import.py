@@ -26,14 +26,16 @@ def load(tmp_path):
 def imported(tmp_path_factory):
     with Server(tmp_path_factory.mktemp("import") / "data") as server:
         result = run("import-servicebus", str(pathlib.Path(__file__).with_name("Config.json")), "--server",
-                     f"http://127.0.0.1:{server.port}", "--strict")
+                     f"http://127.0.0.1:{server.port}")
         assert counts(result, "made") == SECTIONS
         yield server
 
 
 def report(result):
-    assert result.returncode == 0, result.stderr
-    return json.loads(result.stdout)
+    assert result.returncode in (0, 3), result.stderr
+    found = json.loads(result.stdout)
+    assert result.returncode == (3 if found["not_carried"] else 0)
+    return found
 
 
 def counts(result, column):
@@ -66,7 +68,7 @@ def test_settings_rules_and_the_emulators_defaults(imported):
 ], ids=["same", "BOM and CRLF", "UTF-16", "trailing commas", "case and quotes", "order"])
 def test_a_second_import_changes_nothing(imported, load, content):
     before = Client(imported).audit()
-    assert counts(load(imported, content, "--strict"), "there") == SECTIONS
+    assert counts(load(imported, content), "there") == SECTIONS
     assert Client(imported).audit() == before
 
 
@@ -75,7 +77,7 @@ def test_differences_are_reported_and_kept(imported, load):
     assert set(skipped(load(imported, changed))) == {
         "LockDuration of queue 'orders'", "rule 'large' of subscription 'events/Subscriptions/billing'",
         PLACE + "Topics[0].Subscriptions[0].Properties.RequireSession", "RequiresSession of subscription 'events/Subscriptions/audit'"}
-    assert load(imported, changed, "--strict").returncode == 1
+    assert load(imported, changed).returncode == 3
     assert Atom(imported).get("orders")["LockDuration"] == "PT45S"
 
 

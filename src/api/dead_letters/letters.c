@@ -10,6 +10,7 @@
 
 #include "api/messages/preview.h"
 #include "base/mem.h"
+#include "engine/import.h"
 #include "engine/prefetch.h"
 
 #include <inttypes.h>
@@ -204,9 +205,11 @@ void handle_dead(struct call *c) {
 /* -- taking in ------------------------------------------------------------------------------- */
 
 static void reply_imported(struct call *c, const struct letters_body *b) {
-    size_t known = 0, renumbered = 0;
+    size_t known = 0, elsewhere = 0, renumbered = 0;
     for (size_t i = 0; i < b->count; i++) {
         known += c->api->imported[i] == IMPORT_KNOWN;
+        elsewhere += c->api->imported[i] == IMPORT_KNOWN &&
+                     engine_import_is_elsewhere(call_engine(c), b->queue, &b->items[i]);
         renumbered += c->api->imported[i] == IMPORT_RENUMBERED;
     }
     struct json_writer w;
@@ -214,6 +217,8 @@ static void reply_imported(struct call *c, const struct letters_body *b) {
     json_begin(&w, '{');
     view_number(&w, "imported", b->count - known);
     view_number(&w, "known", known);
+    if (elsewhere > 0)
+        view_number(&w, "elsewhere", elsewhere);
     if (b->new_ids)
         view_number(&w, "renumbered", renumbered);
     json_end(&w, '}');

@@ -117,17 +117,13 @@ static void put_queue_removals(void *ctx, struct span queue,
 }
 
 static void put_removals(struct import *im) {
-    struct buf list = {.max = SIZE_MAX};
-    struct json_writer w;
-    json_writer_init(&w, &list);
-    json_begin(&w, '[');
-    engine_pattern_removals(im->engine, im->now, &im->draft, put_queue_removals, &w);
-    json_end(&w, ']');
-    if (!span_equal_str(buf_span(&list), "[]")) {
+    struct json_writer *w = &im->removals_writer;
+    engine_pattern_removals(im->engine, im->now, &im->draft, put_queue_removals, w);
+    json_end(w, ']');
+    if (!span_equal_str(buf_span(&im->removals), "[]")) {
         json_name(&im->w, "removals");
-        json_put_raw(&im->w, buf_span(&list));
+        json_put_raw(&im->w, buf_span(&im->removals));
     }
-    buf_release(&list);
 }
 
 static void put_report(struct import *im) {
@@ -349,9 +345,9 @@ static void import_free(struct import *im) {
     free(im->planned.places);
     arena_release(&im->planned_values);
     free(im->users.places);
-    struct buf *const buffers[] = {&im->report, &im->vhost_text, &im->actor,
-                                   &im->reason, &im->source,     &im->destination,
-                                   &im->texts,  &im->what,       &im->warnings};
+    struct buf *const buffers[] = {&im->report,   &im->vhost_text,  &im->actor, &im->reason,
+                                   &im->source,   &im->destination, &im->texts, &im->what,
+                                   &im->warnings, &im->removals};
     for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++)
         buf_release(buffers[i]);
     free(im);
@@ -424,6 +420,8 @@ static void on_closed(struct later *l) {
 /* Most are done before their request is. */
 static void begin(struct call *c, struct import *im) {
     import_know_users(im);
+    json_writer_init(&im->removals_writer, &im->removals);
+    json_begin(&im->removals_writer, '[');
     json_writer_init(&im->w, &im->report);
     json_begin(&im->w, '{');
     json_name(&im->w, "dry_run");
@@ -462,6 +460,7 @@ static struct import *import_new(struct call *c, struct json *definitions) {
     buf_init(&im->destination, LIMIT_QUEUE_NAME);
     buf_init(&im->texts, SIZE_MAX);
     buf_init(&im->warnings, SIZE_MAX);
+    buf_init(&im->removals, SIZE_MAX);
     buf_init(&im->what, SIZE_MAX);
     loop_timer_init(c->service->loop, &im->timer, on_timer);
     im->next = api->imports;

@@ -45,6 +45,8 @@ struct import {
     uint64_t not_carried;
     struct buf warnings; /* JSON strings, separated by commas */
     unsigned warning_count;
+    struct buf removals; /* of a dry run: an open JSON array */
+    struct json_writer removals_writer;
     struct json_writer w; /* of the list in the report */
     struct names planned; /* the objects that a dry run would have written */
     struct arena planned_values;

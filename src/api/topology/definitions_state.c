@@ -1,5 +1,6 @@
 #include "api/topology/definitions_state.h"
 
+#include "api/queues/dry_run.h"
 #include "base/hash.h"
 #include "engine/topics.h"
 #include "engine/topology_checks.h"
@@ -77,6 +78,14 @@ enum err import_put_exchange(struct import *im, const struct exchange_new *x) {
     return engine_exchange_check(im->engine, x);
 }
 
+/* The first declaration of an existing queue can give it a limit. */
+static void count_removals(struct import *im, const struct queue_declare *q) {
+    const struct queue_config config = {.declaration = q, .is_always_audited = true};
+    struct queue_plan change;
+    if (engine_queue_plan(im->engine, im->now, q->name, &config, &change) == OK)
+        dry_run_put_removals(&im->removals_writer, q->name, &change.removals);
+}
+
 enum err import_put_queue(struct import *im, const struct queue_declare *q) {
     bool is_created;
     if (!im->is_dry)
@@ -86,6 +95,7 @@ enum err import_put_queue(struct import *im, const struct queue_declare *q) {
                                          .auto_delete = q->auto_delete,
                                          .arguments = copy_text(im, q->arguments)};
     plan(im, KIND_QUEUE, q->name, &view, sizeof view);
+    count_removals(im, q);
     return engine_queue_declare_check(im->engine, im->now, q);
 }
 

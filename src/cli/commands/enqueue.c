@@ -127,9 +127,11 @@ static const struct column published_columns[] = {
 };
 
 static int print_published(struct remote *r, const char *topic) {
-    if (r->status == 201 && reply_number(r->reply, "copies", -1) == 0)
-        cli_note(r->cli, "%s: the message matched no subscription and was dropped", topic);
-    return out_one(r->cli, OUT_COLUMNS(published_columns), r->reply);
+    const bool is_dropped = r->status == 201 && reply_number(r->reply, "copies", -1) == 0;
+    if (is_dropped)
+        cli_error(r->cli, "%s: the message matched no subscription and was dropped", topic);
+    const int code = out_one(r->cli, OUT_COLUMNS(published_columns), r->reply);
+    return code == CLI_DONE && is_dropped ? CLI_PARTLY : code;
 }
 
 static int enqueue_one(struct remote *r, const struct enqueue *e) {
@@ -349,9 +351,9 @@ static int enqueue_lines(struct remote *r, const struct enqueue *e) {
         cli_note(r->cli, "%s: warning: a Markdown code fence (```) was sent as a message",
                  e->queue);
     if (run.unrouted > 0)
-        cli_note(r->cli, "%s: %llu of them matched no subscription and were dropped", e->queue,
-                 (unsigned long long)run.unrouted);
-    return out_finish(&run.out, code < 0 ? CLI_DONE : code);
+        cli_error(r->cli, "%s: %llu of them matched no subscription and were dropped", e->queue,
+                  (unsigned long long)run.unrouted);
+    return out_finish(&run.out, code >= 0 ? code : run.unrouted > 0 ? CLI_PARTLY : CLI_DONE);
 }
 
 /* -- the command ----------------------------------------------------------------------------- */
@@ -495,7 +497,8 @@ const struct command publish_command = {
     .usage = "TOPIC [PAYLOAD | - | --file FILE | --lines] [options]",
     .help =
         "Each matching subscription gets a copy. If one of their queues is full, nothing is published.\n"
-        "Payloads are read as by nixie enqueue.\n",
+        "A message that matches no subscription is dropped, and the exit status is then 3. Payloads are read\n"
+        "as by nixie enqueue.\n",
     .examples = "  nixie publish orders '{\"order\": 17}' --routing-key eu.paid\n"
                 "  nixie publish clicks --lines < clicks.ndjson\n",
     .args_min = 1,

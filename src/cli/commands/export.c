@@ -30,6 +30,7 @@ struct export {
     const char *release; /* one of release_names; NULL: this one */
     struct option_list states;
     uint64_t downgraded; /* letters that lost metadata for the sake of that release */
+    bool has_omissions;  /* damaged messages or parked keys, which were reported */
     int64_t in_flight;   /* letters that consumers held when the export began */
     struct subject subject;
     const char *to;        /* NULL: standard output */
@@ -167,6 +168,7 @@ static int write_page(const struct cli *cli, struct export *e, const struct json
         if (json_get(letter, "damaged") != NULL) {
             cli_error(cli, "dead letter %" PRId64 " is damaged on the server and is not exported",
                       reply_number(letter, "id", 0));
+            e->has_omissions = true;
             continue;
         }
         e->has_masked |= json_get(letter, "masked") != NULL;
@@ -285,6 +287,7 @@ static bool write_message(void *ctx, struct span message) {
 static void skip_message(void *ctx, uint64_t id) {
     const struct output *out = ctx;
     cli_error(out->cli, "message %" PRIu64 " is damaged in the backup and is not exported", id);
+    out->export->has_omissions = true;
 }
 
 static void note_backup_time(const struct cli *cli, int64_t at) {
@@ -307,6 +310,7 @@ static int write_backup(const struct cli *cli, struct export *e) {
     ticker_clear(&e->ticker);
     if (err == OK) {
         note_backup_time(cli, x.backup_at);
+        e->has_omissions |= x.keys_parked_by_hand > 0;
         if (x.keys_parked_by_hand > 0)
             cli_error(
                 cli,
@@ -334,7 +338,8 @@ static void say_exported(const struct cli *cli, const struct export *e) {
     cli_note(cli, "%s: %.*s exported%s%s", e->subject.queue, (int)text.n, (const char *)text.p,
              e->to != NULL ? " to " : "", e->to != NULL ? e->to : "");
     if (e->has_masked)
-        cli_error(cli, "warning: the export lacks masked values, so it cannot be imported");
+        cli_error(cli, "warning: the export lacks masked values, so it cannot be imported; "
+                       "export from a backup with --from instead");
     if (e->in_flight > 0)
         cli_error(
             cli,
@@ -359,9 +364,12 @@ static int run(struct remote *r, struct export *e) {
     if (code < 0)
         code = finish_file(r->cli, e);
     close_file(e, code < 0);
-    if (code < 0)
-        say_exported(r->cli, e);
-    return code < 0 ? CLI_DONE : code;
+    if (code >= 0)
+        return code;
+    say_exported(r->cli, e);
+    const bool is_partial =
+        e->has_omissions || e->has_masked || e->in_flight > 0 || e->downgraded > 0;
+    return is_partial ? CLI_PARTLY : CLI_DONE;
 }
 
 static struct export given;
@@ -434,7 +442,8 @@ const struct command export_command = {
     .usage = "QUEUE [FILTER] [options]",
     .help =
         "The first line is a manifest with a count and a checksum, followed by one dead letter per line.\n"
-        "The dead letters remain in the queue.\n",
+        "The dead letters remain in the queue. The exit status is 3 if the file lacks a letter or a part of\n"
+        "one, such as a masked value.\n",
     .examples = "  nixie export emails > emails.ndjson\n"
                 "  nixie export emails error:Timeout --to timeouts.ndjson\n"
                 "  nixie export emails --from /backup/nixie --to emails.ndjson\n",

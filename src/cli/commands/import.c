@@ -28,7 +28,7 @@ struct import {
     int fd;
     int batch_max; /* messages per request */
     struct manifest manifest;
-    uint64_t imported, known, renumbered;
+    uint64_t imported, known, elsewhere, renumbered;
 };
 
 static const char *name_of(const struct import *im) {
@@ -71,7 +71,7 @@ struct pass {
     struct letters_reader reader;
     struct span waiting; /* a line that did not fit into the batch before; empty: none */
     uint64_t first_line; /* of the batch */
-    uint64_t imported, known, renumbered;
+    uint64_t imported, known, elsewhere, renumbered;
     struct ticker ticker;
 };
 
@@ -159,6 +159,7 @@ static int send_batches(struct pass *p) {
             return code;
         p->imported += (uint64_t)reply_number(p->r->reply, "imported", 0);
         p->known += (uint64_t)reply_number(p->r->reply, "known", 0);
+        p->elsewhere += (uint64_t)reply_number(p->r->reply, "elsewhere", 0);
         p->renumbered += (uint64_t)reply_number(p->r->reply, "renumbered", 0);
         ticker_count(&p->ticker, p->imported + p->known);
     }
@@ -175,6 +176,7 @@ static int run_pass(struct remote *r, struct import *im, bool is_dry) {
     letters_reader_release(&p.reader);
     im->imported = p.imported;
     im->known = p.known;
+    im->elsewhere = p.elsewhere;
     im->renumbered = p.renumbered;
     return code;
 }
@@ -273,12 +275,15 @@ static int run(struct remote *r, struct import *im) {
     if (code < 0 && !im->is_dry && im->renumbered > 0)
         cli_note(r->cli, "%llu of them have new ids: the old one is their origin_id",
                  (unsigned long long)im->renumbered);
-    if (code < 0 && im->known > 0 && im->manifest.is_any_state)
-        cli_note(r->cli,
-                 "%llu skipped, because the server has them in some queue and state; nixie "
-                 "undiscard restores those that are discarded",
-                 (unsigned long long)im->known);
-    return code < 0 ? print_result(r->cli, im) : code;
+    if (code >= 0)
+        return code;
+    if (im->elsewhere > 0)
+        cli_error(r->cli,
+                  "%llu skipped, because the server has them in another queue or as discarded; "
+                  "nixie undiscard restores those that are discarded",
+                  (unsigned long long)im->elsewhere);
+    code = print_result(r->cli, im);
+    return code == CLI_DONE && im->elsewhere > 0 ? CLI_PARTLY : code;
 }
 
 static struct import given = {.fd = -1, .batch_max = LIMIT_BATCH};
@@ -317,7 +322,8 @@ const struct command import_command = {
     .usage = "FILE|- [options]",
     .help =
         "The whole file is validated first, locally and in a dry run on the server; nothing is imported from\n"
-        "a damaged file. Existing dead letters are skipped. A dead letter whose id is in use gets a new id.\n"
+        "a damaged file. Messages that the server already has are skipped, and the exit status is 3 if one\n"
+        "of those is discarded or in another queue. A dead letter whose id is in use gets a new id.\n"
         "In a file exported from a backup, messages that were not dead are enqueued in their original order.\n",
     .examples = "  nixie import emails.ndjson --dry-run\n"
                 "  nixie import emails.ndjson --queue emails-from-old-server --yes\n",

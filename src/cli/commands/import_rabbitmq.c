@@ -14,11 +14,10 @@ static const char *const sections[] = {"vhosts", "policies", "exchanges",
                                        "queues", "bindings", NULL};
 
 static const char *vhost, *reason;
-static bool is_dry, is_strict, is_sure;
+static bool is_dry, is_sure;
 
 static const struct option_spec options[] = {
     {.name = "dry-run", .flag = &is_dry, .help = "preview the import without changing anything"},
-    OPTION_STRICT(&is_strict),
     {.name = "vhost",
      .value = "VHOST",
      .text = &vhost,
@@ -47,7 +46,7 @@ static int run_import_rabbitmq(struct cli *cli, char **args) {
     if (code < 0 && is_dry)
         (void)removals_report(cli, r->reply);
     if (code < 0)
-        code = carried_print(cli, r->reply, sections, is_strict);
+        code = carried_print(cli, r->reply, sections);
     return code;
 }
 
@@ -57,9 +56,10 @@ const struct command import_rabbitmq_command = {
     .usage = "FILE|- [options]",
     .help =
         "Imports vhosts, exchanges, queues, bindings and policies, and reports unsupported items. The import\n"
-        "is safe to repeat: existing policies are updated, and other existing objects are unchanged.\n",
+        "is safe to repeat: existing policies are updated, and other existing objects are unchanged.\n"
+        "The exit status is 3 if any item is not imported.\n",
     .examples = "  rabbitmqctl export_definitions - | nixie import-rabbitmq - --dry-run\n"
-                "  nixie import-rabbitmq definitions.json --strict\n",
+                "  nixie import-rabbitmq definitions.json\n",
     .args_min = 1,
     .args_max = 1,
     .options = options,

@@ -75,7 +75,7 @@ static void put_warnings(struct import *im, struct json_writer *w) {
     json_end(w, ']');
 }
 
-static int report(struct import *im, bool is_strict) {
+static int report(struct import *im) {
     for (size_t i = 0; sections[i] != NULL; i++)
         import_report_section(&im->report, sections[i], im->counts[i][CREATED],
                               im->counts[i][EXISTING]);
@@ -91,7 +91,7 @@ static int report(struct import *im, bool is_strict) {
     buf_init(&warnings, TEXT_BYTES_MAX);
     json_writer_init(&w, &warnings);
     put_warnings(im, &w);
-    int code = import_report_print(&im->report, im->cli, sections, buf_span(&warnings), is_strict);
+    int code = import_report_print(&im->report, im->cli, sections, buf_span(&warnings));
     buf_release(&warnings);
     return code;
 }
@@ -227,7 +227,7 @@ static enum status visit(struct import *im, const struct config_entity *e, unsig
     return *status;
 }
 
-static int import(struct import *im, bool is_strict) {
+static int import(struct import *im) {
     im->statuses = mem_alloc((im->config.count + 1) * sizeof *im->statuses);
     for (const struct config_unknown *u = im->config.unknown; u != NULL; u = u->next) {
         buf_add_str(&im->text, u->place);
@@ -236,7 +236,7 @@ static int import(struct import *im, bool is_strict) {
     for (size_t i = 0; i < im->config.count && im->code < 0; i++)
         visit(im, &im->config.entities[i], 0);
     if (im->code < 0)
-        return report(im, is_strict);
+        return report(im);
     int64_t created = 0;
     for (size_t kind = 0; kind <= ATOM_RULE; kind++)
         created += im->counts[kind][CREATED];
@@ -264,11 +264,10 @@ static int read_file(struct import *im, const char *path) {
     return code;
 }
 
-static bool is_dry, is_strict;
+static bool is_dry;
 
 static const struct option_spec options[] = {
     {.name = "dry-run", .flag = &is_dry, .help = "preview the import without changing anything"},
-    OPTION_STRICT(&is_strict),
     OPTION_END,
 };
 
@@ -280,7 +279,7 @@ static int run_import_servicebus(struct cli *cli, char **args) {
     buf_init(&im.text, TEXT_BYTES_MAX);
     int code = read_file(&im, args[0]);
     if (code < 0)
-        code = import(&im, is_strict);
+        code = import(&im);
     free(im.statuses);
     import_report_release(&im.report);
     buf_release(&im.text);
@@ -296,10 +295,10 @@ const struct command import_servicebus_command = {
     .help =
         "Creates the queues, topics, subscriptions and rules in the emulator's Config.json, with the\n"
         "emulator's defaults. Existing entities are unchanged and differences are reported, so the import\n"
-        "is safe to repeat.\n\n"
+        "is safe to repeat. The exit status is 3 if any item is not imported.\n\n"
         "If the server requires a shared access key, set SERVICEBUS_CONNECTION_STRING or give a token.\n",
     .examples = "  nixie import-servicebus Config.json --dry-run\n"
-                "  nixie import-servicebus Config.json --strict\n",
+                "  nixie import-servicebus Config.json\n",
     .args_min = 1,
     .args_max = 1,
     .options = options,

@@ -275,7 +275,7 @@ static int64_t count(const struct import *im, enum stand stand) {
     return n;
 }
 
-static int import(struct import *im, bool is_strict) {
+static int import(struct import *im) {
     struct sqs_export *e = &im->found;
     if (e->count > 0)
         qsort(e->queues, e->count, sizeof *e->queues, compare);
@@ -285,8 +285,7 @@ static int import(struct import *im, bool is_strict) {
     if (code >= 0)
         return count(im, STAND_MADE) > 0 && !im->is_dry ? CLI_PARTLY : code;
     import_report_section(&im->report, "queues", count(im, STAND_MADE), count(im, STAND_THERE));
-    return import_report_print(&im->report, im->cli, OPTION_CHOICES("queues"), span_of(NULL, 0),
-                               is_strict);
+    return import_report_print(&im->report, im->cli, OPTION_CHOICES("queues"), span_of(NULL, 0));
 }
 
 /* -- files ----------------------------------------------------------------------------------- */
@@ -338,11 +337,10 @@ static int read_folder(struct import *im, const char *path) {
     return code;
 }
 
-static bool is_dry, is_strict;
+static bool is_dry;
 
 static const struct option_spec options[] = {
     {.name = "dry-run", .flag = &is_dry, .help = "preview the import without changing anything"},
-    OPTION_STRICT(&is_strict),
     OPTION_END,
 };
 
@@ -371,7 +369,7 @@ static int run_import_sqs(struct cli *cli, char **args) {
         code = is_folder ? read_folder(&im, args[i]) : read_file(&im, args[i]);
     }
     if (code < 0)
-        code = import(&im, is_strict);
+        code = import(&im);
     free(im.stands);
     sqs_export_release(&im.found);
     import_report_release(&im.report);
@@ -386,11 +384,12 @@ const struct command import_sqs_command = {
     .help =
         "Reads queue attributes in the JSON or YAML output of the AWS CLI; a file may describe several\n"
         "queues. Queues are configured as by CreateQueue, and unsupported attributes are reported. Existing\n"
-        "queues are unchanged, so the import is safe to repeat. Messages are not imported.\n\n"
+        "queues are unchanged, so the import is safe to repeat. Messages are not imported.\n"
+        "The exit status is 3 if any queue or attribute is not imported.\n\n"
         "If the server requires access keys, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n",
     .examples =
         "  aws sqs get-queue-attributes --queue-url URL --attribute-names All | nixie import-sqs - --dry-run\n"
-        "  nixie import-sqs queues/ --strict\n",
+        "  nixie import-sqs queues/\n",
     .args_min = 1,
     .args_max = -1,
     .options = options,

@@ -18,7 +18,7 @@ static const struct column columns[] = {
 
 static struct {
     const char *reason, *id, *snapshot;
-    bool is_confirmed, is_resend, is_dry_run;
+    bool is_confirmed, discards, is_dry_run;
 } given;
 
 struct target {
@@ -36,7 +36,7 @@ static void send_request(struct remote *r, const struct target *t, bool is_dry_r
     body_put_number(&w, "id", t->id);
     body_put_text(&w, "webhook_id", t->webhook_id);
     body_put_text(&w, "snapshot", given.snapshot);
-    body_put_flag(&w, "resend_only", given.is_resend);
+    body_put_flag(&w, "resend_only", !given.discards);
     body_put_flag(&w, "dry_run", is_dry_run);
     body_put_number(&w, "fence", fence);
     body_put_text(&w, "reason", given.reason);
@@ -79,7 +79,9 @@ static void describe(const struct json *plan, struct buf *out) {
         buf_add_str(out, " UTC may be missing.");
     }
     if (discarded > 0 && reply_number(plan, "restored", 0) > 0)
-        buf_add_str(out, " With --resend-only, nothing is discarded.");
+        buf_add_str(out, " Without --discard, nothing is discarded.");
+    else if (!given.discards && reply_number(plan, "restored", 0) == 0)
+        buf_add_str(out, " To skip earlier messages, add --discard.");
     buf_add_byte(out, '\0');
 }
 
@@ -124,8 +126,8 @@ static bool refuses_dry_run(const struct remote *r) {
 
 /* Returns as show_plan does. */
 static int confirm_without_plan(const struct cli *cli) {
-    const char *option = given.is_resend          ? "--resend-only"
-                         : given.id != NULL       ? "--id"
+    const char *option = given.id != NULL         ? "--id"
+                         : !given.discards        ? "a seek without --discard"
                          : given.snapshot != NULL ? "--snapshot"
                          : given.is_dry_run       ? "--dry-run"
                                                   : NULL;
@@ -176,6 +178,8 @@ static int run_seek(struct cli *cli, char **args) {
     if (targets != 1)
         return cli_usage_error(cli, "%sgive one of TIME, --id and --snapshot",
                                targets == 0 ? "too few arguments: " : "");
+    if (given.id != NULL && given.discards)
+        return cli_usage_error(cli, "--discard cannot be combined with --id");
     if (given.id != NULL && !parse_id(given.id, &t))
         return cli_usage_error(cli, "--id must be a message's id or its webhook-id");
     int64_t fence = OPTION_NOT_GIVEN;
@@ -188,10 +192,10 @@ static int run_seek(struct cli *cli, char **args) {
 }
 
 static const struct option_spec options[] = {
-    {.name = "resend-only",
-     .flag = &given.is_resend,
+    {.name = "discard",
+     .flag = &given.discards,
      .is_whole = true,
-     .help = "only send succeeded messages again, and discard nothing"},
+     .help = "also discard the unfinished messages from before that point, permanently"},
     {.name = "id",
      .value = "ID",
      .text = &given.id,
@@ -214,15 +218,14 @@ static const struct option_spec options[] = {
 
 const struct command seek_command = {
     .name = "seek",
-    .summary = "Skip or repeat a queue's messages from a point in time",
+    .summary = "Repeat or skip a queue's messages from a point in time",
     .usage = "QUEUE [TIME] [options]",
     .help =
-        "TIME is 'now' or a UTC time as 'YYYY-MM-DD HH:MM:SS'. Earlier messages are discarded, unless you give\n"
-        "--resend-only. Later ones are delivered again if they are still retained. Dead letters are not affected.\n",
-    .examples =
-        "  nixie seek billing '2026-06-01 12:00:00' --resend-only --reason 'bad deployment'\n"
-        "  nixie seek billing --id 42\n"
-        "  nixie seek billing now --yes\n",
+        "TIME is 'now' or a UTC time as 'YYYY-MM-DD HH:MM:SS'. Succeeded messages from that time on are\n"
+        "delivered again if they are still retained. Dead letters are not affected.\n",
+    .examples = "  nixie seek billing '2026-06-01 12:00:00' --reason 'bad deployment'\n"
+                "  nixie seek billing --id 42\n"
+                "  nixie seek billing now --discard --yes\n",
     .args_min = 1,
     .args_max = 2,
     .takes_queue = true,

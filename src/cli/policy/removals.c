@@ -124,6 +124,10 @@ bool removals_preview_pattern(const struct cli *cli, struct span policy) {
 
 /* A script that captures the output may have inherited the terminal as its input, and would hide the question. */
 int removals_confirm(const struct cli *cli, bool is_sure) {
-    const bool is_interactive = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
-    return is_interactive && !is_sure ? ask_yes(cli, "Apply the change?") : -1;
+    if (is_sure)
+        return -1;
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return cli_usage_error(
+            cli, "the change removes stored messages; without a terminal it needs --yes");
+    return ask_yes(cli, "Apply the change?");
 }

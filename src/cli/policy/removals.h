@@ -14,5 +14,5 @@ bool removals_preview_definitions(const struct remote *change);
 /* `policy` is a pattern policy as in POST /definitions. */
 bool removals_preview_pattern(const struct cli *cli, struct span policy);
 
-/* Asks on a terminal, unless `is_sure`; a script proceeds. Returns -1 to proceed, or the exit code. */
+/* Asks on a terminal, unless `is_sure`; a script is refused. Returns -1 to proceed, or the exit code. */
 int removals_confirm(const struct cli *cli, bool is_sure);

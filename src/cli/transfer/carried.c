@@ -56,14 +56,18 @@ static void print_page(const struct json *report, const char *const *sections) {
     buf_release(&text);
 }
 
-int carried_print(const struct cli *cli, const struct json *report, const char *const *sections,
-                  bool is_strict) {
+int carried_print(const struct cli *cli, const struct json *report, const char *const *sections) {
     if (cli->format == FORMAT_TABLE)
         print_page(report, sections);
     else
         out_document(cli, report);
-    bool is_whole = reply_number(report, "not_carried_count", 0) == 0;
-    return out_check(cli, is_strict && !is_whole ? CLI_FAILED : CLI_DONE);
+    const int64_t skipped = reply_number(report, "not_carried_count", 0);
+    const int code = out_check(cli, skipped > 0 ? CLI_PARTLY : CLI_DONE);
+    if (skipped > 0)
+        cli_error(cli, "items that %s carried over: %lld",
+                  member_is_true(report, "dry_run") ? "would not be" : "were not",
+                  (long long)skipped);
+    return code;
 }
 
 void import_report_init(struct import_report *r, bool is_dry_run) {
@@ -101,7 +105,7 @@ void import_report_section(struct import_report *r, const char *name, int64_t cr
 }
 
 int import_report_print(struct import_report *r, const struct cli *cli, const char *const *sections,
-                        struct span warnings, bool is_strict) {
+                        struct span warnings) {
     json_end(&r->skipped_writer, ']');
     body_put_number(&r->writer, "not_carried_count", r->skipped_count);
     json_name(&r->writer, "not_carried");
@@ -112,7 +116,7 @@ int import_report_print(struct import_report *r, const struct cli *cli, const ch
     }
     json_end(&r->writer, '}');
     struct json *v = json_parse_stored(buf_span(&r->text));
-    int code = carried_print(cli, v, sections, is_strict);
+    int code = carried_print(cli, v, sections);
     json_free(v);
     return code;
 }

@@ -4,16 +4,10 @@
 #include "base/json.h"
 #include "cli/options.h"
 
-#define OPTION_STRICT(flag_)                                                                       \
-    {                                                                                              \
-        .name = "strict", .flag = (flag_),                                                         \
-        .help = "exit with status 1 if any item could not be imported"                             \
-    }
-
 /* The report is {"dry_run": false, SECTION: {"made": 1, "changed": 0, "there": 2}, "not_carried": [{"what": "", "why":
- * ""}], "not_carried_count": 1}; `sections` are those to show, ended by NULL. Returns the exit code. */
-int carried_print(const struct cli *cli, const struct json *report, const char *const *sections,
-                  bool is_strict);
+ * ""}], "not_carried_count": 1}; `sections` are those to show, ended by NULL. Returns the exit code, which is
+ * CLI_PARTLY if anything was not carried. */
+int carried_print(const struct cli *cli, const struct json *report, const char *const *sections);
 
 /* Builds that report for an import that runs in the client. */
 struct import_report {
@@ -31,4 +25,4 @@ void import_report_section(struct import_report *r, const char *name, int64_t cr
                            int64_t existing);
 /* Completes and prints it. `warnings` is a JSON array, or empty. Returns the exit code. */
 int import_report_print(struct import_report *r, const struct cli *cli, const char *const *sections,
-                        struct span warnings, bool is_strict);
+                        struct span warnings);

@@ -1,4 +1,5 @@
 /* Imports exported messages, all of a batch or none: dead letters with their attempt history, and others as pending. */
+#include "engine/import.h"
 #include "base/le.h"
 #include "diagnosis/fingerprint/fingerprint.h"
 #include "engine/delivery/arrival.h"
@@ -86,18 +87,40 @@ static bool was_restored(struct engine *e, const struct queue *q, uint64_t publi
     return false;
 }
 
+/* The id under which the server has the letter, in any queue and state, or 0. */
+static uint64_t stored_id(struct engine *e, const struct letter_new *l) {
+    if (is_letter(e, l->id, l))
+        return l->id;
+    uint64_t id = first_id(l);
+    for (uint32_t next = 0; id != 0 && !is_letter(e, id, l);)
+        id = renumbered_next(&e->st.renumbered, first_id(l), l->created_at, &next);
+    return id;
+}
+
+static bool was_restored_by_any_id(struct engine *e, const struct queue *q,
+                                   const struct letter_new *l) {
+    return was_restored(e, q, first_id(l), l) || was_restored(e, q, l->publish_id, l);
+}
+
+bool engine_import_is_elsewhere(struct engine *e, struct span queue, const struct letter_new *l) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    const uint64_t id = was_restored_by_any_id(e, q, l) ? 0 : stored_id(e, l);
+    if (id == 0)
+        return false;
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
+    /* A moved letter is in the exports of both its own queue and the dead-letter queue. */
+    const struct queue *owner = l->is_pending ? queue_by_name(&e->st, l->source) : NULL;
+    const bool belongs = (q && s->queue == q->place) || (owner && s->queue == owner->place) ||
+                         span_equal(slot_source(&e->st, s), queue);
+    return !belongs || s->state == STATE_DISCARDED;
+}
+
 /* One that may get another id. It is known wherever it is, and by whatever id. */
 static enum imported look_everywhere(struct engine *e, const struct queue *q,
                                      const struct letter_new *items, size_t at) {
     const struct letter_new *l = &items[at];
-    if (is_letter(e, l->id, l) || is_letter(e, first_id(l), l) ||
-        was_restored(e, q, first_id(l), l) || was_restored(e, q, l->publish_id, l))
+    if (stored_id(e, l) != 0 || was_restored_by_any_id(e, q, l))
         return IMPORT_KNOWN;
-    uint32_t next = 0;
-    uint64_t id;
-    while ((id = renumbered_next(&e->st.renumbered, first_id(l), l->created_at, &next)) != 0)
-        if (is_letter(e, id, l))
-            return IMPORT_KNOWN;
     bool is_taken = l->is_pending || slot_find(&e->st, l->id) != 0;
     for (size_t i = 0; i < at; i++) {
         if (is_same_letter(&items[i], l))

@@ -54,10 +54,10 @@ def test_resending_webhooks_keeps_an_older_event_that_awaits_a_retry(client):
         queue.enqueue("tuesday")
         first = endpoint.take().respond()
         eventually(lambda: queue.counts()["succeeded"] == 1)
-        plan = command(client, "seek", "customer", at(24 * HOUR), "--dry-run", "-o", "table").stdout
+        plan = command(client, "seek", "customer", at(24 * HOUR), "--discard", "--dry-run", "-o", "table").stdout
         assert "permanently discards 1 unfinished message and sends 1 message again. Retention reaches" in plan
 
-        for target in [at(24 * HOUR), "--resend-only"], ["--id", first.headers["webhook-id"]]:
+        for target in [at(24 * HOUR)], ["--id", first.headers["webhook-id"]]:
             done = command(client, "seek", "customer", *target, "--yes", "--json")
             assert counts(json.loads(done.stdout)) == (0, 1) and "discards 0 unfinished messages" in done.stderr
             again = endpoint.take().respond()
@@ -236,8 +236,8 @@ def test_a_resend_that_does_not_fit(client, limit):
     queue.put(**{limit: 1501})
     plan = seek(queue, time=at(0), resend_only=True, dry_run=True)
     assert (plan["restored"], plan["fits"], plan["room"]) == (2000, False, 1500)
-    assert "only 1,500 of" in command(client, "seek", "orders", at(0), "--resend-only", "--dry-run", "-o", "table").stdout
-    done = command(client, "seek", "orders", at(0), "--resend-only", "--yes")
+    assert "only 1,500 of" in command(client, "seek", "orders", at(0), "--dry-run", "-o", "table").stdout
+    done = command(client, "seek", "orders", at(0), "--yes")
     assert done.returncode != 0 and "only 1,500 of" in done.stderr and "later time" in done.stderr and queue.counts()["pending"] == 1
 
     detail = seek(queue, 429, time=at(0), resend_only=True)["detail"]

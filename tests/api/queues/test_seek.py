@@ -39,7 +39,8 @@ def test_an_archive_retains_a_topic_and_delivers_nothing(start):
     client.put("/topics/orders/subscriptions/new", {"routing_keys": ["eu"]})
     command = ["seek", "new", at(0), "--server", f"http://127.0.0.1:{server.port}", "--json"]
     assert "--yes" in run(*command).stderr and client.queue("new").claim() is None
-    assert json.loads(run(*command, "--yes").stdout) == {"discarded": 0, "restored": 501}
+    assert json.loads(run(*command, "--yes").stdout) == {"discarded": 0, "restored": 501, "retention_reaches": True,
+                                                         "retained_from": at(0)}
     assert archive.all(now=at(60)) == []
 
 
