@@ -23,6 +23,7 @@ static size_t reply_bytes;
 static void make_reply(void) {
     char body[BODY_BYTES + 1] = "";
     load_fill(body, BODY_BYTES);
+    body[0] = body[BODY_BYTES - 1] = '"'; /* nixie bench first asks for the queue, and needs JSON */
     int n = snprintf(reply, sizeof reply,
                      "HTTP/1.1 201 Created\r\nContent-Type: application/json\r\n"
                      "Content-Length: %d\r\n\r\n%s",

@@ -27,6 +27,7 @@ core_sources += files(
   'bench/bench.c',
   'bench/http.c',
   'bench/load.c',
+  'bench/queue_check.c',
   'bench/reply.c',
   'bench/report.c',
   'commands/alerts.c',

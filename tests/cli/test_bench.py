@@ -53,3 +53,28 @@ def test_it_goes_on_when_the_server_is_back(own_server):
     assert bench.returncode == 0, trouble
     result = json.loads(said)
     assert result["failures"] == 0 and result["reconnections"] >= 4
+
+
+@pytest.mark.parametrize("mode", ["cycle", "enqueue"])
+@pytest.mark.parametrize("state", ["ready", "delayed", "processing", "parked"])
+def test_a_queue_with_work_is_refused(cli, mode, state):
+    cli.put("order", key="k", delay_seconds=3600 if state == "delayed" else 0)
+    if state == "processing":
+        cli.api("POST", "/claim", {"lease_seconds": 3600})
+    if state == "parked":
+        cli.ok("park", cli.queue, "k")
+    assert "unfinished messages" in cli.fails(5, "bench", cli.queue, "-m", mode, "-n", "5")
+    assert keys(cli) == ["k"]
+
+
+def test_only_the_messages_of_earlier_runs_are_no_work(cli):
+    cli.ok("bench", cli.queue, "-m", "batch-enqueue", "-n", "1100", "-c", "1", "--size", "5")
+    cli.ok("bench", cli.queue, "-m", "enqueue", "-n", "1", "-c", "1")
+    cli.put("order")
+    cli.fails(5, "bench", cli.queue, "-n", "5")
+
+
+def test_an_idle_queue_with_a_worker_is_refused(cli):
+    cli.work("--", "true")
+    wait_until(lambda: cli.api("GET").json().get("consumers"), 120)
+    assert "has a consumer" in cli.fails(5, "bench", cli.queue, "-n", "5")

@@ -102,7 +102,9 @@ def test_long_running_commands_move_to_the_next_node(start, refusing, command):
     first, second = start(test_clock=False), start(test_clock=False)
     queues = [Client(server).queue("q") for server in (first, second)]
     for queue in queues:
-        queue.enqueue("x")
+        queue.put()
+        if command[0] == "work":
+            queue.enqueue("x")
     with running("--server", f"{refusing},{address(first)},{address(second)}", *command):
         wait_until(lambda: queues[0].info()["conservation"]["succeeded_total"], "work on the first node")
         first.kill()

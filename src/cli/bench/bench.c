@@ -1,6 +1,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cli/bench/http.h"
+#include "cli/bench/queue_check.h"
 #include "cli/bench/report.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
@@ -122,7 +123,6 @@ static void say_failures(const struct cli *cli, const struct load_result *result
 }
 
 static int run(const struct cli *cli, const struct settings *s) {
-    (void)remote_select_server(cli);
     const struct load_address *first = &s->addresses[cli->servers->current];
     const struct bench_http_options http_options = {
         .host = first->host,
@@ -253,6 +253,8 @@ static int run_bench(struct cli *cli, char **args) {
         given.queue = args[0];
     int code = settle(cli, &given);
     if (code < 0)
+        code = bench_check_queue(cli->remote, given.queue);
+    if (code < 0)
         code = run(cli, &given);
     for (unsigned i = 0; i < SERVERS_MAX; i++) {
         free(given.addresses[i].host);
@@ -272,8 +274,8 @@ const struct command bench_command = {
         "  latency        enqueue on one connection\n"
         "  batch-enqueue  enqueue --batch messages per request\n"
         "  batch-cycle    enqueue, claim and settle --batch messages per request\n"
-        "QUEUE defaults to \"bench\". Use a dedicated queue: enqueue modes leave their messages behind,\n"
-        "and cycle modes consume any message in the queue.\n",
+        "QUEUE defaults to \"bench\". Enqueue modes leave their messages behind, and cycle modes consume\n"
+        "any message, so the command refuses a queue with a consumer or with other unfinished messages.\n",
     .examples = "  nixie bench\n"
                 "  nixie bench load -m enqueue -c 256 -n 1000000\n"
                 "  nixie bench -m batch-cycle --combined --for 30s -o json\n"
