@@ -272,13 +272,16 @@ static int read_file(struct cli *cli, const char *file, struct sources *s, const
     return code;
 }
 
-/* Under `nixie try`. The token and the certificates belong to the real server. */
+/* Under `nixie try`. Any other token, and the certificates, belong to the real server. */
 static int settle_trial(struct cli *cli, const char *server) {
     const struct sources none = {0};
     cli->token = cli->token_file = cli->cacert = NULL;
+    const char *token = getenv(CLIENT_TRY_TOKEN_VARIABLE);
     int code = settle_format(cli, &none);
     if (code < 0)
         code = take_server(cli, server);
+    if (code < 0 && token != NULL)
+        code = take_token(cli, CLIENT_TRY_TOKEN_VARIABLE, span_str(token));
     return code < 0 ? settle_actor(cli, &none) : code;
 }
 

@@ -17,6 +17,7 @@
 
 /* Set by `nixie try`. It overrides every other address, in the command and in the libraries. */
 #define CLIENT_TRY_VARIABLE "NIXIE_TRY_SERVER"
+#define CLIENT_TRY_TOKEN_VARIABLE "NIXIE_TRY_TOKEN"
 
 /* Completes what the options said. Returns -1, or the exit code when something is wrong, and said. */
 int client_settle(struct cli *cli);

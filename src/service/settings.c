@@ -170,7 +170,7 @@ void settings_add_place(const struct settings *s, struct trouble *t) {
 static bool is_for_others(const char *name) {
     static const char *const others[] = {
         "NIXIE_SERVER=",  "NIXIE_ACTOR=", "NIXIE_CACERT=", "NIXIE_OUTPUT=",
-        "NIXIE_SERVICE_", "NIXIE_PORT=",  "NIXIE_PORT_",   "NIXIE_TRY_SERVER="};
+        "NIXIE_SERVICE_", "NIXIE_PORT=",  "NIXIE_PORT_",   "NIXIE_TRY_"};
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         if (strncmp(name, others[i], strlen(others[i])) == 0)
             return true;

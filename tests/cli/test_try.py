@@ -170,7 +170,7 @@ def test_a_read_token_suffices_and_stays_with_the_real_server_which_is_unchanged
     assert json.loads((tmp_path / "payload").read_text()) == {"card": "[masked]", "n": 1} and "placeholders" in done.stderr
     variables = (tmp_path / "env").read_text()
     assert "KEPT=yes" in variables and "QUEUE_URL is not passed on" in done.stderr
-    for secret in (token, "NIXIE_TOKEN", f":{server.port}\n", f":{server.port}/", "amqp://real"):
+    for secret in (token, "NIXIE_TOKEN_FILE", f":{server.port}\n", f":{server.port}/", "amqp://real"):
         assert secret not in variables
     assert state() == before
 
@@ -235,16 +235,29 @@ def test_a_signal_removes_all_processes_and_data(cli, trials, number):
         assert not trials.leftovers()
 
 
-def test_an_sqs_worker(cli, trials):
-    cli.queue = trials.env["QUEUE"] = "try-sqs"
+AWS_KEY = {"AWS_ACCESS_KEY_ID": "ASIA" + "A" * 16, "AWS_SECRET_ACCESS_KEY": "a/+B" * 10, "AWS_SESSION_TOKEN": "session"}
+
+
+@pytest.mark.parametrize("given, is_kept", [({}, False), (dict.fromkeys(AWS_KEY, "test"), False), (AWS_KEY, True)])
+def test_an_sqs_worker(cli, trials, given, is_kept):
+    cli.queue = trials.env["QUEUE"] = cli.queue.replace("/", "-")
     bury(cli, 1)
     source = """
-import boto3, os
-sqs = boto3.client("sqs", "us-east-1", endpoint_url=os.environ["AWS_ENDPOINT_URL_SQS"], aws_access_key_id="a", aws_secret_access_key="b")
-url = sqs.get_queue_url(QueueName="try-sqs")["QueueUrl"]
+import boto3, json, os
+json.dump(dict(os.environ), open("env", "w"))
+sqs = boto3.client("sqs", "us-east-1", endpoint_url=os.environ["AWS_ENDPOINT_URL_SQS"])
+url = sqs.get_queue_url(QueueName=os.environ["QUEUE"])["QueueUrl"]
 sqs.delete_message(QueueUrl=url, ReceiptHandle=sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20)["Messages"][0]["ReceiptHandle"])
 """
-    assert trials.run([sys.executable, "-c", source], env={"AWS_EC2_METADATA_DISABLED": "true"}).results == ["fixed"]
+    assert trials.run([sys.executable, "-c", source], env={"AWS_EC2_METADATA_DISABLED": "true", **given}).results == ["fixed"]
+    variables = json.loads((cli.tmp / "env").read_text())
+    assert [variables.get(name) for name in AWS_KEY] == (list(AWS_KEY.values()) if is_kept else ["try", variables["NIXIE_TOKEN"], None])
+
+
+def test_a_laravel_job_is_acknowledged_even_if_it_fails(cli, trials):
+    bury(cli, 1, json.dumps({"displayName": "SendInvoice", "job": "CallQueuedHandler@call", "maxTries": None, "data": {}}))
+    done = trials.run(trials.work("true"))
+    assert (done.returncode, done.results) == (3, ["unverified"]) and "Laravel" in done.rows[0]["detail"], done
 
 
 def test_usage_errors(cli):

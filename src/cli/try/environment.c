@@ -7,18 +7,23 @@
 #include "diagnosis/differences/mentions.h"
 #include "model/scope.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The variables that tell workers where their broker is. */
-enum address_form { HTTP_URL, HTTP_ADDRESS, AMQP_URL, SERVICEBUS_STRING };
+#define USER_NAME "try"
+
+/* The variables that tell workers where their broker is, and how to log in. */
+enum address_form { HTTP_URL, HTTP_ADDRESS, TOKEN, AMQP_URL, SERVICEBUS_STRING };
 static const struct {
     const char *name;
     enum address_form form;
 } ADDRESSES[] = {
     {CLIENT_TRY_VARIABLE, HTTP_URL},
+    {CLIENT_TRY_TOKEN_VARIABLE, TOKEN},
     {"NIXIE_SERVER", HTTP_URL},
+    {"NIXIE_TOKEN", TOKEN},
     {"AWS_ENDPOINT_URL_SQS", HTTP_URL},
     {"PUBSUB_EMULATOR_HOST", HTTP_ADDRESS},
     {"AMQP_URL", AMQP_URL},
@@ -59,22 +64,52 @@ static char **environment_new(size_t added_count) {
     return mem_alloc((n + added_count + 1) * sizeof(char *));
 }
 
-char **environment_for_server(const char *directory, size_t payload_bytes_max) {
-    char data[PATH_MAX + sizeof "NIXIE_DATA="], payload_max[48];
-    (void)snprintf(data, sizeof data, "NIXIE_DATA=%s", directory);
-    (void)snprintf(payload_max, sizeof payload_max, "NIXIE_PAYLOAD_MAX=%zu", payload_bytes_max);
-    const char *amqp = NIXIE_HAS_AMQP ? "NIXIE_AMQP=127.0.0.1:0" : "NIXIE_AMQP=off";
-    const char *settings[] = {data,
-                              payload_max,
-                              amqp,
-                              "NIXIE_HTTP=127.0.0.1:0",
-                              "NIXIE_OUTBOUND=off",
-                              "NIXIE_DURABILITY=none",
-                              "NIXIE_LOG_LEVEL=error"};
+static char *__attribute__((format(printf, 1, 2))) variable_new(const char *format, ...) {
+    char text[PATH_MAX + 64];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    return mem_strdup(text);
+}
+
+static bool consists_of(const char *text, const char *characters, size_t min, size_t max) {
+    const size_t n = text != NULL ? strspn(text, characters) : 0;
+    return n >= min && n <= max && text[n] == '\0';
+}
+
+/* True if the environment has an access key as AWS issues them. The handler may need it for other services, so the temporary server
+ * accepts that key. A placeholder such as "test" could be guessed. */
+static bool has_aws_key(void) {
+#define ID_CHARACTERS "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+    return consists_of(getenv("AWS_ACCESS_KEY_ID"), ID_CHARACTERS, 16, 32) &&
+           consists_of(getenv("AWS_SECRET_ACCESS_KEY"),
+                       ID_CHARACTERS "abcdefghijklmnopqrstuvwxyz+/", 40, 40);
+}
+
+char **environment_for_server(const struct try_server *t, size_t payload_bytes_max) {
+    const char *user = NIXIE_HAS_AMQP ? ":" USER_NAME : "";
+    char *settings[] = {
+        variable_new("NIXIE_DATA=%s", t->directory),
+        variable_new("NIXIE_PAYLOAD_MAX=%zu", payload_bytes_max),
+        variable_new("NIXIE_HTTP=127.0.0.1:0"),
+        variable_new("NIXIE_AMQP=%s", NIXIE_HAS_AMQP ? "127.0.0.1:0" : "off"),
+        variable_new("NIXIE_TOKEN=%s", t->secret),
+        variable_new("NIXIE_SQS_KEY=%s:%s%s",
+                     has_aws_key() ? getenv("AWS_ACCESS_KEY_ID") : USER_NAME,
+                     has_aws_key() ? getenv("AWS_SECRET_ACCESS_KEY") : t->secret, user),
+#if NIXIE_HAS_AMQP
+        variable_new("NIXIE_AMQP_USER=" USER_NAME ":%s", t->secret),
+        variable_new("NIXIE_SERVICEBUS_KEY=" USER_NAME ":%s:" USER_NAME, t->secret),
+#endif
+        variable_new("NIXIE_OUTBOUND=off"),
+        variable_new("NIXIE_DURABILITY=none"),
+        variable_new("NIXIE_LOG_LEVEL=error"),
+    };
     const size_t count = sizeof settings / sizeof *settings;
     char **env = environment_new(count), **next = env;
     for (size_t i = 0; i < count; i++)
-        *next++ = mem_strdup(settings[i]);
+        *next++ = settings[i];
     for (char **v = environ; *v != NULL; v++)
         if (!has_prefix(*v, "NIXIE_") && !has_name(*v, "NOTIFY_SOCKET"))
             *next++ = mem_strdup(*v);
@@ -87,7 +122,7 @@ static void add_amqp_url(const struct try_server *t, const char *queue, struct b
     scope_split(span_str(queue), &vhost, &name);
     vhost = scope_vhost_plain(vhost, plain);
     char *text = strndup((const char *)vhost.p, vhost.n);
-    buf_printf(out, "amqp://guest:guest@%s/", t->amqp);
+    buf_printf(out, "amqp://" USER_NAME ":%s@%s/", t->secret, t->amqp);
     text_add_segment(text, out);
     free(text);
 }
@@ -102,14 +137,17 @@ static char *address_variable(size_t i, const struct try_server *t, const char *
     case HTTP_ADDRESS:
         buf_add_str(&out, t->http);
         break;
+    case TOKEN:
+        buf_add_str(&out, t->secret);
+        break;
     case AMQP_URL:
         add_amqp_url(t, queue, &out);
         break;
     case SERVICEBUS_STRING:
         buf_printf(&out,
-                   "Endpoint=sb://%s;SharedAccessKeyName=any;SharedAccessKey=any;"
+                   "Endpoint=sb://%s;SharedAccessKeyName=" USER_NAME ";SharedAccessKey=%s;"
                    "UseDevelopmentEmulator=true",
-                   t->amqp);
+                   t->amqp, t->secret);
         break;
     }
     buf_add_byte(&out, '\0');
@@ -124,15 +162,25 @@ static bool is_replaced(const char *variable) {
            has_name(variable, CELERY_EVENTS);
 }
 
+static bool is_aws_credential(const char *variable) {
+    return has_name(variable, "AWS_ACCESS_KEY_ID") || has_name(variable, "AWS_SECRET_ACCESS_KEY") ||
+           has_name(variable, "AWS_SESSION_TOKEN") || has_name(variable, "AWS_SECURITY_TOKEN");
+}
+
 char **environment_for_worker(const struct cli *cli, const struct try_server *t,
                               const char *queue) {
-    char **env = environment_new(ADDRESS_COUNT + 1), **next = env;
+    char **env = environment_new(ADDRESS_COUNT + 3), **next = env;
     for (size_t i = 0; i < ADDRESS_COUNT; i++)
         *next++ = address_variable(i, t, queue);
     *next++ = mem_strdup(CELERY_EVENTS "=true");
+    const bool replaces_aws_key = !has_aws_key();
+    if (replaces_aws_key) {
+        *next++ = mem_strdup("AWS_ACCESS_KEY_ID=" USER_NAME);
+        *next++ = variable_new("AWS_SECRET_ACCESS_KEY=%s", t->secret);
+    }
     for (char **v = environ; *v != NULL; v++) {
         const size_t name_bytes = strcspn(*v, "=");
-        if (is_replaced(*v))
+        if (is_replaced(*v) || (replaces_aws_key && is_aws_credential(*v)))
             continue;
         if (environment_reveals_server(cli, *v + name_bytes))
             cli_note(cli, "%.*s is not passed on: it has the real server's address or token",

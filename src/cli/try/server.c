@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 enum { PAYLOAD_BYTES_MIN = 16 * 1024 * 1024 };
@@ -30,16 +31,29 @@ static bool read_addresses(struct try_server *t, int fd) {
 
 static bool spawn(struct try_server *t, size_t payload_bytes, int stdout_fd) {
     char name[] = "nixie", command[] = "serve", *argv[] = {name, command, NULL};
-    char **env = environment_for_server(
-        t->directory, MIN(MAX(payload_bytes, PAYLOAD_BYTES_MIN), LIMIT_PAYLOAD_MOST));
+    char **env =
+        environment_for_server(t, MIN(MAX(payload_bytes, PAYLOAD_BYTES_MIN), LIMIT_PAYLOAD_MOST));
     t->process.directory = t->directory;
     const bool is_started = supervisor_start(&t->process, "/proc/self/exe", argv, env, stdout_fd);
     environment_free(env);
     return is_started;
 }
 
+static bool generate_secret(struct try_server *t) {
+    uint8_t bytes[TRY_SECRET_BYTES];
+    if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
+        return false;
+    for (size_t i = 0; i < sizeof bytes; i++)
+        (void)snprintf(t->secret + 2 * i, sizeof t->secret - 2 * i, "%02x", bytes[i]);
+    return true;
+}
+
 int try_server_start(struct try_server *t, const struct cli *cli, size_t payload_bytes_max) {
     int fds[2];
+    if (!generate_secret(t)) {
+        cli_error(cli, "cannot generate a secret: %s", strerror(errno));
+        return CLI_FAILED;
+    }
     (void)snprintf(t->directory, sizeof t->directory, "%s/nixie-try-XXXXXX", spool_directory());
     if (mkdtemp(t->directory) == NULL) {
         cli_error(cli, "a temporary directory in %s: %s", spool_directory(), strerror(errno));
@@ -59,6 +73,7 @@ int try_server_start(struct try_server *t, const struct cli *cli, size_t payload
     }
     t->cli = (struct cli){.command = cli->command,
                           .servers = servers_parse(t->http),
+                          .token = t->secret,
                           .timeout_s = cli->timeout_s,
                           .remote = &t->remote,
                           .quiet = true};

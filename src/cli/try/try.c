@@ -177,7 +177,7 @@ static int report(const struct cli *cli, bool has_exited) {
         (void)snprintf(when, sizeof when, "within %" PRId64 " s", wait_s);
     cli_error(
         cli,
-        "no worker connected to the queue %s %s; the worker must take its address from "
+        "no worker connected to the queue %s %s; the worker must take its address and credential from "
         "NIXIE_SERVER, AMQP_URL or another variable in `nixie help try`. With a fixed address, "
         "it may have run real jobs",
         sample.letters[0].queue_name, when);
@@ -276,7 +276,9 @@ const struct command try_command = {
         "Nixie's libraries, their hooks and this command then reach only the temporary server, whatever address\n"
         "they are given. Other clients can still reach the real broker.\n"
         "They must take their address from NIXIE_SERVER, AMQP_URL, CELERY_BROKER_URL, AWS_ENDPOINT_URL_SQS,\n"
-        "PUBSUB_EMULATOR_HOST or SERVICEBUS_CONNECTION_STRING.\n",
+        "PUBSUB_EMULATOR_HOST or SERVICEBUS_CONNECTION_STRING. The server's random credential is part of the\n"
+        "AMQP and Service Bus addresses. It is in NIXIE_TOKEN for HTTP and Pub/Sub, and in AWS_ACCESS_KEY_ID\n"
+        "and AWS_SECRET_ACCESS_KEY for SQS, unless those already hold a key of AWS.\n",
     .examples = "  nixie try emails error:KeyError -- python3 worker.py\n"
                 "  nixie try emails -n 5 -- nixie work emails -- ./send-mail\n"
                 "  nixie try celery -- celery -A tasks worker\n",

@@ -52,12 +52,14 @@ int sample_read(struct try_sample *s, struct remote *r, const struct subject *su
                 const char *to);
 void sample_release(struct try_sample *s);
 
-enum { TRY_ADDRESS_BYTES = 64, TRY_NAME_BYTES = 2 * LIMIT_QUEUE_NAME };
+enum { TRY_ADDRESS_BYTES = 64, TRY_NAME_BYTES = 2 * LIMIT_QUEUE_NAME, TRY_SECRET_BYTES = 20 };
 
 struct try_server {
     struct supervisor process;
     char directory[PATH_MAX];
     char http[TRY_ADDRESS_BYTES], amqp[TRY_ADDRESS_BYTES]; /* HOST:PORT */
+    char secret[2 * TRY_SECRET_BYTES +
+                1]; /* in hexadecimal; the token, password or key of every protocol */
     char events_queue[TRY_NAME_BYTES]; /* receives the events of Celery workers */
     struct cli cli;
     struct remote remote;
@@ -76,7 +78,7 @@ int try_server_read_cause(struct try_server *t, const struct json *letter, struc
 /* True if the text contains the real server's token or one of its addresses. */
 bool environment_reveals_server(const struct cli *cli, const char *text);
 /* The caller frees the results with environment_free. */
-char **environment_for_server(const char *directory, size_t payload_bytes_max);
+char **environment_for_server(const struct try_server *t, size_t payload_bytes_max);
 char **environment_for_worker(const struct cli *cli, const struct try_server *t, const char *queue);
 void environment_free(char **env);
 
