@@ -348,7 +348,7 @@ class Push(Adapter):
         push = {"url": self.endpoint.url, "format": "pubsub", "timeout_seconds": 600}
         self.node.call("PUT", path, info["policy"] | {"push": push, "max_processing": before + 1})
         request = self.endpoint.take() if self.in_flight(queue) > before else None
-        self.node.call("PUT", path, info["policy"])
+        self.node.call("PUT", path, info["policy"] | {"push": None})
         if request is None:
             return None
         m = json.loads(request.body)["message"]
