@@ -20,8 +20,8 @@ def endpoint():
 
 @pytest.fixture
 def serve(start):
-    def connect(*flags):
-        client = Client(start("--alerts-private", "--desk-url", DESK, *flags))
+    def connect(*flags, token=None):
+        client = Client(start("--alerts-private", "--desk-url", DESK, *flags, *(("--token", token) if token else ())), token=token)
         advance(client, 0)
         return client
 

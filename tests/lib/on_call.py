@@ -1,7 +1,8 @@
-"""One queue on the test clock, with the alert `unhealthy`."""
+"""One queue on the test clock, with the alert `unhealthy`, and only the objectives that a test gives it."""
 import json
 
 from lib.client import Client, at
+from lib.server import WITHOUT_OBJECTIVES
 
 MINUTE, HOUR, DAY = 60, 3600, 86400
 SUCCEED = {"action": "succeed"}
@@ -14,7 +15,8 @@ ALERTS = [{"kind": "unhealthy", "format": "pagerduty", "url": "http://127.0.0.1:
 
 class OnCall:
     def __init__(self, start, *flags, **policy):
-        self.server, self.seconds = start("--alerts-private", *(flags or FLAGS)), 0
+        sets_objectives = any("objectives" in str(flag) or flag == "--config" for flag in flags)
+        self.server, self.seconds = start("--alerts-private", *(flags or FLAGS), *(() if sets_objectives else WITHOUT_OBJECTIVES)), 0
         self.client = Client(self.server, at(0))
         self.queue = self.client.queue("jobs")
         self.queue.put(**{"alerts": ALERTS, "lease_seconds": 12 * HOUR, **policy})

@@ -131,8 +131,8 @@ def test_a_clock_that_stays_wrong_needs_a_reset(serve, clock):
 
 
 def test_signatures_and_tokens_follow_the_system_clock(serve, clock):
-    server = serve("--clock-grace", "0", "--sqs-key", "key:secret")
-    client = Client(server)
+    server = serve("--clock-grace", "0", "--sqs-key", "key:secret", "--token", "admin")
+    client = Client(server, token="admin")
     token = client.post("/tokens", {"name": "ci", "roles": ["read"], "expires_seconds": 90 * DAY}).json["token"]
     shift(client, clock, 400)
     assert Client(server, token=token).get("/queues").status == 401

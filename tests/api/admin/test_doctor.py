@@ -6,6 +6,7 @@ import urllib.parse
 import pytest
 
 from lib.client import T0, Client, at
+from lib.server import WITHOUT_OBJECTIVES
 
 GOOD = {"owner": "ann", "breaker": {}}  # a policy without a finding
 FINDING = {"code", "severity", "queue", "fact", "fix"}
@@ -53,7 +54,7 @@ class World:
 
 @pytest.fixture
 def world(start):
-    w = World(start())
+    w = World(start(*WITHOUT_OBJECTIVES))  # tests/api/health has the finding about those
     yield w
     w.client.close()
 

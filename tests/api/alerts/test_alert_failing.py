@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from lib.access import grant
+from lib.access import SERVER_TOKEN, grant
 from lib.alert_delivery import (DESK, MARKUP, actions, advance, alert, default, delivered, endpoint, fail, raise_document, raised, restart,  # noqa: F401
                                 serve, take, texts)  # noqa: F401
 from lib.events import read_events
@@ -226,7 +226,7 @@ def test_current_causes_come_before_large_ones(serve, endpoint, rule, first):
 
 
 def test_an_open_breaker_names_the_failing_cause_and_hides_its_values_from_a_monitor(serve, endpoint):
-    client = serve()
+    client = serve(token=SERVER_TOKEN)
     queue = retried(client, breaker={"min_outcomes": 10, "open_seconds": 3600})
     fail(queue, error_class="Old")
     advance(client, 300)

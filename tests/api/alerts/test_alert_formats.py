@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from lib.access import grant
+from lib.access import SERVER_TOKEN, grant
 from lib.alert_delivery import (DESK, KEY, MARKUP, actions, advance, alert, delivered, endpoint, fail, objects, raise_document, raised,  # noqa: F401
                                 restart, serve, take, texts)  # noqa: F401
 from lib.client import Client, at
@@ -271,7 +271,7 @@ def test_a_snooze_survives_a_restart(serve, endpoint, is_default):
 
 
 def test_a_test_message_reports_the_outcome(serve, endpoint):
-    client = serve()
+    client = serve(token=SERVER_TOKEN)
     q = client.queue("orders")
     path = q.path + "/alerts/test"
     q.put()

@@ -46,10 +46,8 @@ def test_the_file_has_the_recommended_lines_with_comments(tmp_path: pathlib.Path
     folder = tmp_path / "new/nixie"
     runbook.run_commands(f"umask 0; nixie init ./new/nixie/ {' '.join(RECEIVERS)}", cwd=tmp_path)
     assert written_settings(folder / "nixie.conf") == {
-        "data": f"{folder}/data", "require-data": "true", "token-file": f"{folder}/token", "trust-loopback": "off",
-        "default.protect": "true", "default.final_rejections": "true", "default.max_retries": "8",
-        "default.objectives.finish_seconds": "1h",
-        "default.objectives.dead_share": "5%", "default.objectives.triage_seconds": "1d", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
+        "data": f"{folder}/data", "require-data": "true", "token-file": f"{folder}/token",
+        "default.protect": "true", "default.final_rejections": "true", "default.max_retries": "8", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
     text = (folder / "nixie.conf").read_text()
     assert all(paragraph.startswith("# ") for paragraph in text.split("\n\n"))
     assert "runs at least eight times" in text and "\n#backup-interval = 1h\n" in text
@@ -140,11 +138,9 @@ def test_following_the_list_upgrades_an_older_file(tmp_path: pathlib.Path) -> No
     assert not (tmp_path / "token").exists() and not (tmp_path / "data").exists()
     replaced = {name: re.findall(r"Replaces (\S+) on line (\d)", comments)
                 for comments, name in re.findall(r"((?:^# .*\n)+)(\S+) = ", printed, re.MULTILINE)}
-    alerts, objectives = [("alerts-default", "5"), ("alerts-server", "6")], [("objectives-default", "4")]
-    assert replaced == {"require-data": [], "trust-loopback": [], "default.protect": [("protect", "3")], "default.max_retries": [],
-                        "default.final_rejections": [],
-                        "default.objectives.finish_seconds": objectives, "default.objectives.dead_share": objectives,
-                        "default.objectives.triage_seconds": objectives, "pager": alerts, "chat": alerts}
+    alerts = [("alerts-default", "5"), ("alerts-server", "6")]
+    assert replaced == {"require-data": [], "default.protect": [("protect", "3")], "default.max_retries": [],
+                        "default.final_rejections": [], "pager": alerts, "chat": alerts}
     conf.write_text("\n".join([*old[:2], old[6], *re.findall(r"^\S+ = .*", printed, re.MULTILINE)]))
     runbook.run_commands(*printed_commands(printed))
     assert "No recommended line is missing" in init(tmp_path)
@@ -235,15 +231,18 @@ def test_a_server_with_neither_protection_nor_a_receiver_names_init(tmp_path: pa
         assert server.stderr().count("`nixie init") == is_named
 
 
-def test_saving_a_token_overwrites_nothing_and_leaves_no_empty_file(server: Server, tmp_path: pathlib.Path) -> None:
+def test_saving_a_token_overwrites_nothing_and_leaves_no_empty_file(start, tmp_path: pathlib.Path) -> None:
+    server = start("--token", "secret")
+
     def create(name: str, file: str) -> subprocess.CompletedProcess:
-        return run("token", "create", name, "--role", "read", "--save", tmp_path / file, "--server", f"127.0.0.1:{server.port}")
+        return run("token", "create", name, "--role", "read", "--save", tmp_path / file, "--server", f"127.0.0.1:{server.port}",
+                   env={"NIXIE_TOKEN": "secret"})
 
     assert create("a", "a.token").stdout == ""
     saved = (tmp_path / "a.token").read_text()
     assert create("b", "a.token").returncode == 1 and (tmp_path / "a.token").read_text() == saved
     assert create("a", "again.token").returncode == 5 and not (tmp_path / "again.token").exists()
-    assert [token["name"] for token in Client(server).get("/tokens").json["tokens"]] == ["a"]
+    assert [token["name"] for token in Client(server, token="secret").get("/tokens").json["tokens"]] == ["a"]
 
 
 def test_the_server_says_when_a_clients_variable_replaces_its_token(tmp_path: pathlib.Path) -> None:

@@ -3,15 +3,26 @@ import json
 
 import pytest
 
-from lib.alert_delivery import advance, alert, default, delivered, endpoint, raised, restart, serve, take  # noqa: F401
-from lib.client import at
-from lib.server import run
+from lib.alert_delivery import DESK, advance, alert, default, delivered, endpoint, raised, restart, take  # noqa: F401
+from lib.client import Client, at
+from lib.server import WITHOUT_OBJECTIVES, run
 
 # ruff: noqa: F811
 
 STEP = 5
 RETRIES = {"backoff": {"kind": "fixed", "base_seconds": STEP, "jitter": "none"}, "lease_seconds": STEP}
 CRASH = "crash"
+
+
+@pytest.fixture
+def serve(start):
+    """The inferred rules alone."""
+    def connect(*flags):
+        client = Client(start("--alerts-private", "--desk-url", DESK, *WITHOUT_OBJECTIVES, *flags))
+        advance(client, 0)
+        return client
+
+    return connect
 
 
 class Shop:

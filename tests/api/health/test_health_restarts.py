@@ -2,6 +2,7 @@
 import pytest
 
 from lib.observe import eventually
+from lib.server import WITHOUT_OBJECTIVES
 from lib.traffic import STEP, Traffic, crash, fail, one_in, pager, report_and_ack, succeed
 from lib.webhooks import Endpoint
 from matrix.cell import Node
@@ -10,7 +11,7 @@ from matrix.cell import Node
 @pytest.fixture
 def traffic(start):
     with Endpoint(status=200) as endpoint:
-        node = Node(start("--alerts-private"))
+        node = Node(start("--alerts-private", *WITHOUT_OBJECTIVES))
         node.call("PUT", "/queues/other", {})
         yield Traffic(node, max_retries=1, alerts=[pager(endpoint, "failing"), pager(endpoint, "unhealthy")])
         node.disconnect()

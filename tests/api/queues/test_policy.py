@@ -29,6 +29,9 @@ def test_the_defaults_are_exactly_as_documented(queue):
     assert info == {
         "queue": queue.name, "created_at": T0, "policy": DEFAULTS,
         "health": {"state": "healthy", "reason": "no failures or delays need attention", "since": None},
+        "objectives": {"finish_seconds": 3600, "dead_share": 0.05, "triage_seconds": 86400, "oldest_unfinished_seconds": 0,
+                       "dead_share_last_hour": None, "excess": 0, "missed": [], "default": True,
+                       "inherited": ["finish_seconds", "dead_share", "triage_seconds"]},
         "counts": {"pending": 1, "ready": 1, "processing": 0, "parked": 0, "dead": 0, "succeeded": 0, "discarded": 0, "held": 0},
         "dead_by_reason": {}, "groups": 0, "moved_letters": 0,
         "dead_letters": 0, "oldest_death": None, "soonest_expiry": None, "expired_total": 0, "paused": None,

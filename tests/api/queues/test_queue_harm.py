@@ -2,13 +2,14 @@
 import pytest
 
 from lib.guards import World, fail_next, fill
+from lib.server import WITHOUT_OBJECTIVES
 
 RETRY = {"max_retries": 25, "backoff": {"kind": "fixed", "base_seconds": 30, "jitter": "none"}}
 
 
 @pytest.fixture
 def world(start):
-    w = World(start())
+    w = World(start(*WITHOUT_OBJECTIVES))
     yield w
     w.close()
 

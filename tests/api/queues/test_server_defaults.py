@@ -3,6 +3,7 @@ import json
 
 import pytest
 
+from lib.alert_delivery import advance, raised
 from lib.client import Client, at
 from lib.on_call import DIE, FAIL, FLAGS, HOUR, MINUTE, SUCCEED, OnCall
 from lib.server import refused, run
@@ -159,19 +160,39 @@ def test_protection_names_its_origins(site):
     ({"finish_seconds": "off", "dead_share": "off", "success_seconds": 9}, {"success_seconds": 9}),
     ({"dead_per_hour": 2}, {"finish_seconds": HOUR, "dead_per_hour": 2}),
 ])
-def test_objectives_are_inherited_one_by_one(site, own, expected):
-    s = site(OBJECTIVES)
+@pytest.mark.parametrize("settings", ["", OBJECTIVES], ids=["built in", "given"])
+def test_objectives_are_inherited_one_by_one(site, settings, own, expected):
+    s, expected = site(settings), {**expected, "triage_seconds": 24 * HOUR}
     shown = s.put("jobs", objectives=own)["objectives"]
-    names = "finish_seconds", "dead_share", "success_seconds", "dead_per_hour"
+    names = "finish_seconds", "dead_share", "success_seconds", "dead_per_hour", "triage_seconds"
     assert {name: shown[name] for name in names if shown.get(name) is not None} == expected
     assert set(shown["inherited"]) == set(expected) - set(own)
     assert {name for name in names if f"objectives.{name}" in s.effective("jobs")} == set(shown["inherited"])
 
 
-def test_the_doctor_accepts_declined_objectives(site):
-    s = site(OBJECTIVES + "pager = json:http://127.0.0.1:1/\n", "--outbound", "off")
-    s.put("jobs", objectives={"finish_seconds": "off", "dead_share": "off"})
-    assert "D176" not in [finding["code"] for finding in s.client.get("/doctor").json["findings"]]
+@pytest.mark.parametrize("settings, expected", [
+    ("finish_seconds = 5m", {"finish_seconds": 300, "dead_share": 0.05, "triage_seconds": 24 * HOUR}),
+    ("triage_seconds = off", {"finish_seconds": HOUR, "dead_share": 0.05}),
+    ("dead_per_hour = 3", {"finish_seconds": HOUR, "dead_per_hour": 3, "triage_seconds": 24 * HOUR}),
+    ("dead_per_hour = off", {"finish_seconds": HOUR, "dead_share": 0.05, "triage_seconds": 24 * HOUR}),
+])
+def test_a_server_setting_replaces_a_built_in_objective(site, settings, expected):
+    shown = site(f"default.objectives.{settings}\n").put("jobs")["objectives"]
+    assert {name: shown[name] for name in shown["inherited"]} == expected
+
+
+@pytest.mark.parametrize("harm, seconds, objective", [("deaths", 2 * MINUTE, "dead_share"), ("one death", 24 * HOUR, "triage_seconds"),
+                                                      ("no worker", HOUR, "finish_seconds")])
+def test_a_pager_needs_no_other_setting(start, harm, seconds, objective):
+    client = Client(start("--pager", "json:http://127.0.0.1:1/", "--outbound", "off"), at(0))
+    queue = client.queue("jobs")
+    for _ in range({"deaths": 20, "one death": 1, "no worker": 0}[harm]):
+        queue.dead()
+    queue.enqueue()
+    if harm != "no worker":
+        queue.succeed(queue.claim(now=at(1)), now=at(1))
+    advance(client, seconds + 5)
+    assert [json.loads(m["payload"])["incident"]["objective"] for m in raised(client)] == [objective]
 
 
 def on_call(start, tmp_path, text):

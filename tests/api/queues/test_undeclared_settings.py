@@ -21,10 +21,11 @@ def serve(start):
 
 def test_it_has_the_built_in_values(serve):
     shown = listed(serve(), "jobs")
-    assert not shown.keys() & {"max_attempt_seconds", "objectives.finish_seconds"}, "these have no built-in value"
+    assert not shown.keys() & {"max_attempt_seconds", "objectives.success_seconds"}, "these have no built-in value"
     assert shown.items() >= {
         "protect": (False, *BUILT_IN), "retry_rejected": (False, *BUILT_IN), "outage_share": (0.5, *BUILT_IN),
-        "outage_seconds": (3600, *BUILT_IN), "keep_sent_seconds": (7 * 86400, *BUILT_IN)}.items()
+        "outage_seconds": (3600, *BUILT_IN), "keep_sent_seconds": (7 * 86400, *BUILT_IN),
+        "objectives.finish_seconds": (3600, "server", "default.objectives.finish_seconds")}.items()
 
 
 def test_it_has_a_default_without_effect_but_nothing_that_the_queue_declares(serve):
