@@ -71,7 +71,7 @@ class Project:
         # A new project has SQLite, so it gets the page's variant for other databases.
         recommended = guides.samples("django.md", "python")[0]
         self.append(settings, 'INSTALLED_APPS += ["store"]\n'
-                    + recommended.replace(', "nixie.django.outbox"', "").replace('"outbox"', '"on_commit"'))
+                    + recommended.replace(', "nixie.django.outbox"', ""))
         for name, text in guides.files("django.md", "python").items():
             self.append(name, text)
 

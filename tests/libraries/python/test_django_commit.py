@@ -1,4 +1,4 @@
-"""The option `on_commit`."""
+"""Sending after the commit, without an outbox."""
 import json
 
 import pytest
@@ -12,7 +12,7 @@ def tasks(project):
 
 
 def test_transactions_under_the_fixture(project):
-    assert "36 passed" in project.run_cases("on_commit_cases.py")
+    assert " 48 passed" in project.run_cases("on_commit_cases.py")
 
 
 def test_the_id_names_the_task_in_the_worker_and_on_the_command_line(project):
@@ -22,10 +22,16 @@ def test_the_id_names_the_task_in_the_worker_and_on_the_command_line(project):
         assert f"running {id}" in project.wait(worker, succeeded=1)
 
 
-def test_without_the_option_a_task_is_sent_at_once(project):
+def test_without_options_a_task_waits_for_its_transaction(project):
     project.append("mysite/settings.py", 'del TASKS["default"]["OPTIONS"]\n')
-    id = project.shell("with transaction.atomic():\n    print(record.enqueue(1).id)\n    transaction.set_rollback(True)")
-    assert project.queue.read(int(id))["payload"] == '{"task": "store.tasks.record", "args": [1], "kwargs": {}}'
+    id = project.shell("with transaction.atomic():\n    record.enqueue(1)\n    transaction.set_rollback(True)\nprint(record.enqueue(2).id)")
+    assert [(m["id"], m["payload"]) for m in project.queue.all()] == [(int(id), '{"task": "store.tasks.record", "args": [2], "kwargs": {}}')]
+
+
+def test_a_second_database_without_autocommit_holds_back_no_task(project):
+    project.append("mysite/settings.py", 'DATABASES["other"] = DATABASES["default"] | {"NAME": "other", "AUTOCOMMIT": False}\n')
+    project.shell("from django.db import connections\nconnections['other'].cursor().execute('SELECT 1')\nrecord.enqueue(1)")
+    assert len(project.queue.all()) == 1
 
 
 def test_a_database_without_autocommit(project):
@@ -34,10 +40,18 @@ def test_a_database_without_autocommit(project):
     assert [json.loads(message["payload"])["args"] for message in project.queue.all()] == [[1], [2]]
 
 
-def test_an_outage_after_the_commit_is_logged_for_each_task(project, refusing):
+def test_an_outage_after_the_commit_is_raised_and_logged_for_each_task(project, refusing):
     project.append("mysite/settings.py", f'TASKS["default"]["OPTIONS"] |= {{"server": "{refusing}", "enqueue_seconds": 1}}\n')
-    output = project.shell("with transaction.atomic():\n    record.enqueue(1)\n    record.enqueue(2)\nprint('committed')")
-    assert output.count("cannot send the task store.tasks.record") == 2 and "committed" in output
+    output = project.shell("""
+import nixie
+try:
+    with transaction.atomic():
+        record.enqueue(1)
+        record.enqueue(2)
+except nixie.UnavailableError:
+    print("raised to the caller")
+""")
+    assert output.count("cannot send the task store.tasks.record") == 2 and "raised to the caller" in output
 
 
 def test_wrong_options_are_named(project):

@@ -1,4 +1,4 @@
-"""The option `outbox` on SQLite. test_django_postgres.py has the tests with a real source."""
+"""The outbox on SQLite. test_django_postgres.py has the tests with a real source."""
 import pytest
 
 from lib.django_project import TRANSACTION_TASKS
@@ -27,7 +27,7 @@ def tasks(project):
     project.append("store/tasks.py", TRANSACTION_TASKS)
 
 
-@pytest.mark.parametrize("options, count", [("", 48), ("--no-migrations -k 'delay or WithCommits'", 4)], ids=["migrated", "unmigrated"])
+@pytest.mark.parametrize("options, count", [("", 58), ("--no-migrations -k 'delay or WithCommits'", 4)], ids=["migrated", "unmigrated"])
 def test_transactions_under_the_fixture(project, options, count):
     project.use_outbox()
     assert f" {count} passed" in project.run_cases("outbox_cases.py", options)

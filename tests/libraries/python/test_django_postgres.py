@@ -185,7 +185,7 @@ def connected(outbox_project, database):
 
 
 def test_the_outbox_under_the_fixture(outbox_project):
-    assert " 48 passed" in outbox_project.run_cases("outbox_cases.py")
+    assert " 58 passed" in outbox_project.run_cases("outbox_cases.py")
 
 
 def test_the_worker_reports_an_outbox_that_nobody_reads(outbox_project, database):

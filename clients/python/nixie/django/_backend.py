@@ -9,14 +9,16 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from asgiref.sync import sync_to_async
+from django.apps import apps
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections
+from django.db import DEFAULT_DB_ALIAS, connections
 from django.tasks import Task, TaskResult, TaskResultStatus
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask
 from django.tasks.signals import task_enqueued
 from django.utils import timezone
 
+from .._arguments import with_uid_header
 from .._client import Client
 from .._errors import POSTPONE_SECONDS_MAX
 from . import _commit, _outbox, _sentry
@@ -50,6 +52,10 @@ def with_uuid(result: TaskResult) -> tuple[TaskResult, str]:
     return result, encode_call(result, result.id, with_time=isinstance(result, NixieTaskResult))
 
 
+def outbox_message(result: TaskResult, payload: str) -> dict[str, Any]:
+    return {"payload": payload} | with_uid_header(message_fields(result.task, result.id))
+
+
 class NixieBackend(BaseTaskBackend):
     task_class = NixieTask
     supports_defer = True
@@ -69,9 +75,10 @@ class NixieBackend(BaseTaskBackend):
         self.supports_get_result = self.options.get("results", False)
         if not isinstance(self.supports_get_result, bool):
             raise ImproperlyConfigured(f"results of TASKS[{alias!r}] must be True or False")
-        self._database, self.outbox_database = self._database_option("on_commit"), self._database_option("outbox")
-        if self._database is not None and self.outbox_database is not None:
+        on_commit, outbox = self._database_option("on_commit"), self._database_option("outbox")
+        if on_commit is not None and outbox is not None:
             raise ImproperlyConfigured(f"TASKS[{alias!r}] has both on_commit and outbox; remove on_commit, which outbox replaces")
+        self._named_database = on_commit or outbox
         server = self.options.get("server")
         self._connection = {"server": ",".join(server) if isinstance(server, list | tuple) else server,
                             "token": self.options.get("token"), "cacert": self.options.get("cacert")}
@@ -81,6 +88,13 @@ class NixieBackend(BaseTaskBackend):
         if database is not None and not (isinstance(database, str) and database in connections.settings):
             raise ImproperlyConfigured(f'{name} of TASKS[{self.alias!r}] must be an alias in DATABASES, such as "default"')
         return database
+
+    @functools.cached_property
+    def outbox_database(self) -> str | None:
+        """The declaration of a task creates its backend, perhaps before the applications are loaded."""
+        if self._named_database is not None:
+            return self._database_option("outbox")
+        return DEFAULT_DB_ALIAS if apps.is_installed(_outbox.APPLICATION) else None
 
     def check(self, **_: Any) -> list[Any]:
         return [] if self.outbox_database is None else _outbox.check(self.outbox_database)
@@ -95,10 +109,11 @@ class NixieBackend(BaseTaskBackend):
             raise InvalidTask(f"max_retries must be a whole number from 1 to {MAX_RETRIES_MAX}; for more, set it on the queue")
 
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        _commit.refuse_hidden_transaction(self._named_database)
         result = self._new_result(task, args, kwargs)
         if self.outbox_database is not None:
             return self._insert(result)
-        if self._database is not None and (deferred := self._defer(result)) is not None:
+        if (deferred := self._defer(result)) is not None:
             return deferred
         result = self._send_now(result, time.monotonic() + self._enqueue_seconds)
         task_enqueued.send(type(self), task_result=result)
@@ -109,7 +124,7 @@ class NixieBackend(BaseTaskBackend):
         result = self._new_result(task, args, kwargs)
         if self.outbox_database is not None:
             return await sync_to_async(self._insert)(result)
-        if self._database is not None and (deferred := await sync_to_async(self._defer)(result)) is not None:
+        if (deferred := await sync_to_async(self._defer)(result)) is not None:
             return deferred
         result = await sync_to_async(self._send_now, thread_sensitive=False)(result, time.monotonic() + self._enqueue_seconds)
         await task_enqueued.asend(type(self), task_result=result)
@@ -134,7 +149,7 @@ class NixieBackend(BaseTaskBackend):
     def _tracker(self, task: Task | None) -> Tracker:
         patient = shared_client(**self._connection, timeout=self._enqueue_seconds, retry_seconds=self._enqueue_seconds)
         hasty = shared_client(**self._connection, timeout=self._enqueue_seconds / 3, retry_seconds=0)
-        return Tracker(patient._transport, hasty._transport, self.queues, task and task.queue_name, self._database, self.outbox_database)
+        return Tracker(patient._transport, hasty._transport, self.queues, task and task.queue_name, self.outbox_database)
 
     def _new_result(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
@@ -154,34 +169,65 @@ class NixieBackend(BaseTaskBackend):
             return result
         return dataclasses.replace(result, id=str(self._send(result.task, encode_call(result), deadline)))
 
-    def _defer(self, result: TaskResult) -> TaskResult | None:
-        """Returns None outside a transaction. Raises the errors that can be known now, while the caller can still roll back."""
-        connection = connections[self._database]
-        if not _commit.is_in_transaction(connection):
-            return None
-        result, payload = with_uuid(result)
+    def _transactions(self) -> list[Any]:
+        """The connections whose commit a new task waits for. If an option names a database, only that one counts."""
+        main = connections[self._named_database or DEFAULT_DB_ALIAS]
+        others = [] if self._named_database else [other for other in connections.all(initialized_only=True) if other is not main]
+        return ([main] if _commit.is_in_transaction(main) else []) + list(filter(_commit.has_begun_transaction, others))
 
+    def _announce(self, result: TaskResult) -> None:
+        task_enqueued.send_robust(type(self), task_result=result)
+
+    def _send_later(self, result: TaskResult, payload: str) -> _commit.WaitingTask:
         def send(retry: bool) -> None:
             self._send(result.task, payload, time.monotonic() + self._enqueue_seconds, result.id, retry=retry)
-            task_enqueued.send_robust(type(self), task_result=result)
+            self._announce(result)
 
         message = {"queue": result.task.queue_name, "payload": payload} | message_fields(result.task)
-        _commit.send_on_commit(connection, result.id, message, send, functools.partial(log_unsent, result.task, payload))
+        return _commit.WaitingTask(result.id, message, send, functools.partial(log_unsent, result.task, payload))
+
+    def _defer(self, result: TaskResult) -> TaskResult | None:
+        """Returns None outside a transaction. Raises the errors that can be known now, while the caller can still roll back."""
+        if not (transactions := self._transactions()):
+            return None
+        result, payload = with_uuid(result)
+        _commit.send_on_commit(self._send_later(result, payload), transactions)
         return result
 
     def _insert(self, result: TaskResult) -> TaskResult:
-        """Never contacts the server. Only the signal waits for the commit."""
-        connection = connections[self.outbox_database]
+        """In a transaction of the outbox's database alone, only the signal waits for the commit."""
+        connection, transactions = connections[self.outbox_database], self._transactions()
         result, payload = with_uuid(result)
-        queue, message = result.task.queue_name, {"payload": payload} | message_fields(result.task, result.id)
+        queue, message = result.task.queue_name, outbox_message(result, payload)
+        _outbox.validate(connection, queue, message)
+        if any(other is not connection for other in transactions):
+            _commit.send_on_commit(self._insert_later(result, payload, connection), transactions)
+            return result
         _outbox.insert(connection, result.id, queue, message)
-
-        def announce(_retry: bool = False) -> None:
-            task_enqueued.send_robust(type(self), task_result=result)
-
-        if _commit.is_in_transaction(connection):
-            _commit.send_on_commit(connection, result.id, message | {"queue": queue}, announce, lambda _error: None,
-                                   undo=functools.partial(_outbox.delete, connection.alias, result.id))
+        if transactions:
+            undo = functools.partial(_outbox.delete, connection.alias, result.id)
+            waiting = _commit.WaitingTask(result.id, message | {"queue": queue}, lambda _retry: self._announce(result), undo=undo)
+            _commit.send_on_commit(waiting, transactions)
         else:
-            announce()
+            self._announce(result)
         return result
+
+    def _insert_later(self, result: TaskResult, payload: str, connection: Any) -> _commit.WaitingTask:
+        """For a task that also waits for another database. The row joins the last commit if it can, and otherwise follows it."""
+        direct, is_inserted = self._send_later(result, payload), False
+
+        def insert(committing: Any) -> None:
+            nonlocal is_inserted
+            if committing is connection:
+                _outbox.insert(connection, result.id, result.task.queue_name, outbox_message(result, payload))
+                is_inserted = True
+
+        def send(retry: bool) -> None:
+            if not is_inserted and not _commit.is_in_transaction(connection):  # a later transaction could roll the row back
+                insert(connection)
+            if is_inserted:
+                self._announce(result)
+            else:
+                direct.send(retry)
+
+        return dataclasses.replace(direct, send=send, before_last_commit=insert)

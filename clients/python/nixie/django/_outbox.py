@@ -39,18 +39,21 @@ def check(database: str) -> list[checks.Error]:
     return []
 
 
-def insert(connection: Any, task_id: str, queue: str, message: dict[str, Any]) -> None:
-    """Needs only the privilege INSERT. The row's `uuid` is the task's ID."""
+def validate(connection: Any, queue: str, message: dict[str, Any]) -> None:
     if not apps.is_installed(APPLICATION):
         raise ImproperlyConfigured(MISSING_APPLICATION)
     if connection.vendor != "postgresql" and not is_testing():
         raise ImproperlyConfigured(f"the server reads an outbox only from PostgreSQL, and the database {connection.alias!r} is "
-                                   f"{connection.display_name}; outside tests, use the option on_commit with it")
+                                   f'{connection.display_name}; outside tests, remove "{APPLICATION}" and the option outbox')
     for subject, name in ("the name of a queue", queue), ("the path of a task", message["key"]):
         if not 1 <= len(name.encode()) <= NAME_BYTES_MAX:
             raise InvalidTask(f"{subject} must have 1 to {NAME_BYTES_MAX} bytes")
     if len(message["payload"]) > PAYLOAD_BYTES_MAX:  # it is ASCII
         raise InvalidTask(f"the task has {len(message['payload'])} bytes, and no server accepts more than {PAYLOAD_BYTES_MAX}")
+
+
+def insert(connection: Any, task_id: str, queue: str, message: dict[str, Any]) -> None:
+    """Needs only the privilege INSERT. The row's `uuid` is the task's ID."""
     with transaction.mark_for_rollback_on_error(connection.alias), connection.cursor() as cursor:
         cursor.execute("INSERT INTO nixie_outbox (uuid, queue, message) VALUES (%s, %s, %s)",
                        [uuid.UUID(task_id).hex, queue, json.dumps(message)])

@@ -10,7 +10,6 @@ from typing import Any
 from django.conf import settings
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, Task, TaskResult
 
-from .._arguments import UID_HEADER
 from .._errors import PermanentError
 from .._message import Message
 
@@ -35,14 +34,14 @@ def encode_call(result: TaskResult, task_id: str | None = None, *, with_time: bo
 
 
 def message_fields(task: Task, task_id: str | None = None) -> dict[str, Any]:
-    """The delay counts from this call."""
+    """The options of `Client.enqueue`. The delay counts from this call."""
     fields: dict[str, Any] = {"key": task.module_path, "priority": server_priority(task.priority)}
     if task.run_after is not None:
         fields["delay_seconds"] = max(0, math.ceil(task.run_after.timestamp() - time.time()))
     if (max_retries := getattr(task, "max_retries", None)) is not None:
         fields["max_retries"] = max_retries
     if task_id is not None:
-        fields["headers"] = {UID_HEADER: task_id}
+        fields["uid"] = task_id
         fields["properties"] = {"message_id": task_id}
     return fields
 

@@ -11,7 +11,6 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from django.db import connections
 from django.tasks.exceptions import TaskResultDoesNotExist
 
 from .. import _lookup, _uids
@@ -39,11 +38,10 @@ class Tracker:
     transport_without_retries: Transport
     queues: set[str]  # empty if any is allowed
     likely_queue: str | None
-    commit_database: str | None
     outbox_database: str | None
 
     def find(self, task_id: str) -> Found:
-        if (waiting := self._in_transaction(task_id)) is not None:
+        if (waiting := _commit.waiting_task(task_id)) is not None:
             if waiting.is_cancelled:
                 raise TaskResultDoesNotExist(task_id)
             return not_yet_stored(waiting.message)
@@ -58,7 +56,7 @@ class Tracker:
         if Transport.replacement is not None:  # a test has no source, and may never commit
             _commit.send_committed_in_test()
             _outbox.forward_in_test(Transport.replacement)
-        if (waiting := self._in_transaction(task_id)) is not None:
+        if (waiting := _commit.waiting_task(task_id)) is not None:
             waiting.cancel()
             return True
         queue, message = self._wait_until_stored(task_id, wait_seconds)
@@ -78,10 +76,6 @@ class Tracker:
                 raise UnavailableError(f"the task {task_id} is not cancelled, because the server has not read it from the outbox yet")
             time.sleep(POLL_SECONDS)
         return self._on_server(task_id)
-
-    def _in_transaction(self, task_id: str) -> _commit._Callback | None:
-        database = self.commit_database or self.outbox_database
-        return None if database is None else _commit.waiting_task(connections[database], task_id)
 
     def _in_outbox(self, task_id: str) -> Document | None:
         if self.outbox_database is None or not _lookup.UUID.fullmatch(task_id):

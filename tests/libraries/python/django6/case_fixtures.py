@@ -3,9 +3,10 @@ import json
 
 import pytest
 from asgiref.sync import async_to_sync
+from django.tasks import task_backends
 from store.tasks import calls, record
 
-from nixie.django import run_task
+from nixie.django import NixieBackend, run_task
 
 committing = pytest.mark.django_db(transaction=True, databases=["default", "other"])
 
@@ -27,6 +28,11 @@ def drain(nixie_server):
 @pytest.fixture(params=["enqueue", "aenqueue"])
 def enqueue(request):
     return record.enqueue if request.param == "enqueue" else async_to_sync(record.aenqueue)
+
+
+def name_database(monkeypatch, **options):
+    backend = NixieBackend("default", {"OPTIONS": options})
+    monkeypatch.setattr(task_backends._connections, "default", backend, raising=False)
 
 
 def stored(server):

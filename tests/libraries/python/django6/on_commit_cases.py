@@ -1,11 +1,13 @@
-"""The tests of an application with `on_commit`, besides those in transaction_cases.py."""
+"""The tests of an application without an outbox, besides those in transaction_cases.py."""
 import collections
 import json
 import logging
 import time
 
 import pytest
-from case_fixtures import committing, stored
+from asgiref.sync import async_to_sync
+from case_fixtures import committing, name_database, stored
+from django.core.exceptions import SynchronousOnlyOperation
 from django.db import transaction
 from django.tasks.signals import task_enqueued
 from django.test import TransactionTestCase
@@ -35,11 +37,13 @@ def logged_as_unsent(caplog):
     return [json.loads(entry.args[-1])["args"][0] for entry in caplog.records if entry.levelno == logging.ERROR]
 
 
-def test_a_refused_task_is_logged_and_the_others_are_sent(drain, caplog):
-    with transaction.atomic():
-        record.enqueue(1)
-        refused = record.using(queue_name="x" * 300).enqueue("refused")
-        record.enqueue(2)
+def test_a_refused_task_raises_after_the_others_are_sent(drain, caplog):
+    with pytest.raises(nixie.ApiError):
+        with transaction.atomic():
+            record.enqueue(1)
+            refused = record.using(queue_name="x" * 300).enqueue("refused")
+            record.enqueue(2)
+        drain()  # stands for the commit of a wrapped test
     assert drain() == [1, 2]
     [error] = [entry.getMessage() for entry in caplog.records if entry.levelno == logging.ERROR]
     assert "store.tasks.record" in error and '["refused"]' in error and refused.id in error
@@ -67,9 +71,12 @@ def test_an_outage_is_not_waited_out_for_each_task(nixie_server, monkeypatch, ca
     monkeypatch.setattr(time, "monotonic", lambda: monotonic() + sum(skipped))
     monkeypatch.setattr(record.get_backend(), "_enqueue_seconds", 300)
     attempts = fail_sends(monkeypatch, nixie.UnavailableError("refused"), [1, 2, 3, 4, 6])
-    with transaction.atomic():
+    called = []
+    with pytest.raises(nixie.UnavailableError), transaction.atomic():
         for value in range(1, 8):
             record.enqueue(value)
+        transaction.on_commit(lambda: called.append(True))
+    assert called
     assert [value for value, count in attempts.items() if count > 1] == [1, 2, 6]
     assert stored(nixie_server) == [5, 7] and logged_as_unsent(caplog) == [1, 2, 3, 4, 6]
 
@@ -89,13 +96,37 @@ def test_an_exit_during_the_sending_logs_the_remaining_tasks(nixie_server, monke
 
 
 @committing
-def test_only_the_named_database_counts(nixie_server, enqueue):
+def test_a_failed_send_raises_from_a_manual_commit(nixie_server, monkeypatch):
+    fail_sends(monkeypatch, nixie.ApiError(403, "forbidden", ""), [1])
+    transaction.set_autocommit(False)
+    record.enqueue(1)
+    record.enqueue(2)
+    with pytest.raises(nixie.ApiError):
+        transaction.commit()
+    transaction.set_autocommit(True)
+    assert stored(nixie_server) == [2]
+
+
+@committing
+def test_only_the_named_database_counts(nixie_server, enqueue, monkeypatch):
+    name_database(monkeypatch, on_commit="default")
     with transaction.atomic(using="other"):
         enqueue(1)
         with transaction.atomic():
             enqueue(2)
             assert stored(nixie_server) == [1]
         assert stored(nixie_server) == [1, 2]
+
+
+def test_a_coroutine_cannot_bypass_its_callers_transaction(drain):
+    @async_to_sync
+    async def enqueue_blocking(value):
+        record.enqueue(value)
+
+    with transaction.atomic(), pytest.raises(SynchronousOnlyOperation, match="aenqueue"):
+        enqueue_blocking(1)
+    enqueue_blocking(2)
+    assert drain() == [2]
 
 
 @committing

@@ -5,7 +5,7 @@ import json
 import uuid
 
 import pytest
-from case_fixtures import committing, stored
+from case_fixtures import committing, name_database, stored
 from django.core import mail
 from django.core.management import call_command
 from django.db import DatabaseError, connection, transaction
@@ -112,13 +112,27 @@ def test_manual_transactions(nixie_server, enqueue):
 
 @committing
 def test_only_the_named_database_counts(nixie_server, enqueue, monkeypatch):
-    monkeypatch.setattr(record.get_backend(), "outbox_database", "other")
+    name_database(monkeypatch, outbox="other")
     with transaction.atomic():
         enqueue(1)
         transaction.set_rollback(True)
     assert (Row.objects.count(), Row.objects.using("other").count()) == (0, 1)
     nixie_server.drain("default", run_task)
     assert calls == [1]
+
+
+@committing
+def test_the_row_joins_the_last_commit_or_follows_it():
+    with transaction.atomic():
+        transaction.on_commit(lambda: counts.append(Row.objects.count()))
+        with transaction.atomic(using="other"):
+            record.enqueue(1)
+        counts = [Row.objects.count()]
+    with transaction.atomic(using="other"):
+        with transaction.atomic():
+            record.enqueue(2)
+        counts.append(Row.objects.count())
+    assert [*counts, Row.objects.count()] == [0, 1, 1, 2]
 
 
 @committing

@@ -1,10 +1,12 @@
-"""The tests of an application that pass both with `on_commit` and with `outbox`."""
+"""The tests of an application that pass both with and without an outbox."""
 import datetime
 
 import pytest
+from case_fixtures import committing
 from django.contrib.auth.models import User
-from django.db import transaction
-from django.tasks.exceptions import InvalidTask
+from django.core.handlers.base import BaseHandler
+from django.db import connections, transaction
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued, task_started
 from django.test import TestCase
 from django.utils import timezone
@@ -42,6 +44,49 @@ def test_a_rollback_sends_nothing(drain, enqueue):
         enqueue("marked for rollback")
         transaction.set_rollback(True)
     assert drain() == ["before", "after"]
+
+
+@pytest.mark.parametrize("outer, inner", [("default", "other"), ("other", "default")])
+@pytest.mark.parametrize("_kind", [pytest.param("committing", marks=committing),
+                                   pytest.param("wrapped", marks=pytest.mark.django_db(databases=["default", "other"]))])
+def test_a_task_waits_for_the_transactions_of_all_databases(nixie_server, enqueue, outer, inner, _kind):
+    def drain():
+        nixie_server.drain("default", run_task)
+        return calls
+
+    with transaction.atomic(using=outer):
+        enqueue("only the outer one")
+        with transaction.atomic(using=inner):
+            enqueue("the inner one commits")
+        transaction.set_rollback(True, using=outer)
+    with transaction.atomic(using=outer):
+        with transaction.atomic(using=inner):
+            lost = enqueue("the inner one is rolled back")
+            transaction.set_rollback(True, using=inner)
+        with pytest.raises(TaskResultDoesNotExist):
+            lost.refresh()
+        with transaction.atomic(using=inner):
+            enqueue("both commit")
+            cancelled = enqueue("cancelled")
+        assert record.get_backend().cancel(cancelled.id) and drain() == []
+    assert drain() == ["both commit"]
+
+
+@committing
+def test_atomic_requests(nixie_server, monkeypatch):
+    def view(fails):
+        record.enqueue(fails)
+        assert nixie_server.drain("default", run_task).succeeded == []
+        if fails:
+            raise KeyError
+
+    for settings in connections.settings.values():
+        monkeypatch.setitem(settings, "ATOMIC_REQUESTS", True)
+    with pytest.raises(KeyError):
+        BaseHandler().make_view_atomic(view)(True)
+    BaseHandler().make_view_atomic(view)(False)
+    nixie_server.drain("default", run_task)
+    assert calls == [False]
 
 
 def test_arguments_are_checked_and_copied_at_once(drain, enqueue):
