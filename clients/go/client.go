@@ -68,7 +68,8 @@ type Job struct {
 	// Payload is sent unchanged if it is a string or a []byte, and as JSON otherwise.
 	Payload any
 	// Key orders messages if the queue's policy has an order.
-	Key     string
+	Key string
+	// Headers may be those of a received message, because Nixie's own headers are left out.
 	Headers map[string]any
 	// Priority is 0 to 9, highest first.
 	Priority int
@@ -125,7 +126,7 @@ func (c *Client) encodeJob(job Job) (encodedJob, error) {
 	}
 	encoded := encodedJob{
 		Key:            job.Key,
-		Headers:        job.Headers,
+		Headers:        headersToSend(job.Headers),
 		Priority:       job.Priority,
 		DelaySeconds:   roundUp(job.Delay),
 		TTLSeconds:     roundUp(job.TTL),

@@ -22,7 +22,7 @@ const (
 	minOutcomeInterval  = 100 * time.Millisecond // a server that is shutting down answers at once
 )
 
-// declaredUID marks a header that WithUID has set. Only that is validated, because earlier releases accepted any header.
+// declaredUID marks a header that WithUID has set. Any other may have been copied from a received message.
 type declaredUID string
 
 // WithUID returns a copy of the job with a uid: an address of 1 to 128 bytes for [Client.Outcome] and [Client.CancelByUID].
@@ -48,6 +48,16 @@ func checkDeclaredUID(headers map[string]any) error {
 		return checkUID(string(uid))
 	}
 	return nil
+}
+
+// headersToSend omits the headers that tell Nixie about one message, and would misidentify a message to which a handler passes them on.
+func headersToSend(headers map[string]any) map[string]any {
+	headers = maps.Clone(headers)
+	maps.DeleteFunc(headers, func(name string, value any) bool {
+		_, isDeclared := value.(declaredUID)
+		return !isDeclared && strings.HasPrefix(strings.TrimPrefix(name, "x-"), "nixie-") && name != "nixie-due"
+	})
+	return headers
 }
 
 // uidPath cannot use queuePath, because on this route path_name replaces the uid and not the queue's name.

@@ -43,21 +43,38 @@ def check_uid(uid: Uid) -> str:
     return text
 
 
+def is_reserved(header: object) -> bool:
+    """True for a header that tells Nixie about one message, and would misidentify a message to which a handler passes it on."""
+    return isinstance(header, str) and header.startswith(("nixie-", "x-nixie-")) and header != "nixie-due"
+
+
+def without_reserved_headers(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The server refuses the types that this leaves unchanged."""
+    item = dict(fields)
+    if isinstance(headers := item.get("headers"), Mapping):
+        item["headers"] = {name: value for name, value in headers.items() if not is_reserved(name)}
+    if isinstance(header_list := item.get("header_list"), list | tuple):
+        item["header_list"] = [header for header in header_list if not (isinstance(header, Mapping) and is_reserved(header.get("name")))]
+    return item
+
+
 def with_uid_header(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Servers up to 0.9 refuse the member `uid`, but accept its header."""
     item = dict(fields)
     if (uid := item.pop("uid", None)) is None:
         return item
-    headers, header_list = item.get("headers") or {}, item.get("header_list")
-    if UID_HEADER in headers or any(header.get("name") == UID_HEADER for header in header_list or ()):
-        raise ValueError(f"uid is the header {UID_HEADER}; pass only one of them")
-    if header_list is not None:
+    if (header_list := item.get("header_list")) is not None:
         return item | {"header_list": [*header_list, {"name": UID_HEADER, "value": check_uid(uid)}]}
-    return item | {"headers": {**headers, UID_HEADER: check_uid(uid)}}
+    return item | {"headers": {**(item.get("headers") or {}), UID_HEADER: check_uid(uid)}}
+
+
+def new_message(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The members of a request to enqueue."""
+    return message_fields(payload, with_uid_header(without_reserved_headers(fields)))
 
 
 def message_fields(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
-    item = with_uid_header(fields)
+    item = dict(fields)
     if isinstance(payload, str):
         item["payload"] = payload
     elif isinstance(payload, bytes):

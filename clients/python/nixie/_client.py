@@ -1,10 +1,9 @@
 """The producer."""
-import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from . import _lookup, _uids
-from ._arguments import Duration, Payload, Uid, check_uid, message_fields, seconds
+from ._arguments import Duration, Payload, Uid, check_uid, new_message, seconds
 from ._transport import Transport, encode, queue_path
 from ._uids import Outcome
 
@@ -48,16 +47,14 @@ class Client:
 
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:
         """Stores a message durably and returns its ID, or a `Duplicate`. `fields` are those of the HTTP API, such as `uid`."""
-        item = message_fields(payload, fields)
+        item = new_message(payload, fields)
         reply = self._transport.request("POST", queue_path(queue, "messages"), encode(self._with_retry_key(item)), expect="id")
         return mark_duplicates([reply.json["id"]], int(reply.status == 200), [item])[0]
 
     def enqueue_batch(self, queue: str, payloads: Iterable[Payload | tuple[Payload, Mapping[str, Any]]], **fields: Any) -> list[int]:
         """Stores up to 1000 messages atomically and returns their IDs. A pair (payload, fields) overrides the common `fields`."""
-        if isinstance(payloads, str | bytes):
+        if isinstance(payloads, str | bytes | Mapping):
             raise TypeError("enqueue_batch takes a list of payloads; use enqueue for one")
-        if isinstance(payloads, Mapping):  # release 0.4 accepted it, and `dict.fromkeys` is a valid use
-            warnings.warn("enqueue_batch enqueues only the keys of a dict; pass a list of payloads, or use enqueue", stacklevel=2)
         if "idempotency_key" in fields:
             raise ValueError("each message needs its own idempotency_key; pass pairs of payload and fields")
         if fields.get("uid") is not None:
@@ -69,7 +66,7 @@ class Client:
             if isinstance(entry, tuple) and (len(entry) < 2 or not isinstance(entry[1], Mapping)):
                 raise TypeError("a tuple in a batch must be a pair of a payload and a dict of fields")
             payload, overrides = (entry[0], entry[1]) if isinstance(entry, tuple) else (entry, {})
-            items.append(message_fields(payload, {**fields, **overrides}))
+            items.append(new_message(payload, {**fields, **overrides}))
         if not items:
             return []
         reply = self._transport.post(queue_path(queue, "messages"), encode([self._with_retry_key(item) for item in items]), expect="ids")
@@ -108,7 +105,7 @@ class Client:
 
     def _enqueue_until(self, deadline: float, queue: str, payload: Payload, fields: dict[str, Any], *, retry: bool = True) -> int:
         """The deadline is on the monotonic clock, and at most `retry_seconds` away."""
-        body = encode(self._with_retry_key(message_fields(payload, fields)))
+        body = encode(self._with_retry_key(new_message(payload, fields)))
         return int(self._transport.post_until(deadline, queue_path(queue, "messages"), body, expect="id", retry=retry)["id"])
 
     def _with_retry_key(self, item: dict[str, Any]) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-// Warnings about mistakes that the compiler cannot catch in JavaScript. They are not errors, because release 0.4 accepted these arguments.
+// Checks for mistakes that the compiler cannot catch in JavaScript.
 import type { ReporterOptions } from './reporter.js';
 import type { WorkerOptions } from './worker.js';
 
@@ -32,7 +32,7 @@ function warnOnce(message: string): void {
 }
 
 export function checkOptionsType(options: unknown): void {
-  if (options && typeof options !== 'object') warnOnce(`ignoring options of type ${typeof options}; pass an object`);
+  if (options && typeof options !== 'object') throw new TypeError(`the options must be an object, not ${typeof options}`);
 }
 
 export function checkOptions(options: object): void {
@@ -42,7 +42,7 @@ export function checkOptions(options: object): void {
   }
 }
 
-/** An unset variable names the queue "undefined". */
+/** An unset variable would name the queue "undefined". */
 export function checkQueue(queue: unknown): void {
-  if (typeof queue !== 'string') warnOnce(`the queue name should be a string, not ${typeof queue}`);
+  if (typeof queue !== 'string') throw new TypeError(`the queue name must be a string, not ${typeof queue}`);
 }

@@ -4,7 +4,7 @@ import { Connection, type Limits, retry } from './connection.js';
 import type { ConnectionOptions } from './options.js';
 import { milliseconds } from './process.js';
 import { isOldNodeRefusal, isRefusal } from './response.js';
-import { headersWithUid, markNotFound, type MessageOutcome, outcomeOf, type RawOutcome, uidPath } from './uids.js';
+import { headersToSend, markNotFound, type MessageOutcome, outcomeOf, type RawOutcome, uidPath } from './uids.js';
 
 const POLL_SECONDS = 10; // below the timeouts of common proxies
 const POLL_INTERVAL_MIN_MS = 100; // a server that is shutting down answers at once
@@ -15,6 +15,7 @@ export type Payload = string | Uint8Array | object;
 export interface EnqueueOptions {
   /** Messages with one key are delivered in order if the queue's policy has an `order`. */
   key?: string | number | undefined;
+  /** Nixie's own headers are left out, so a handler can pass on those of its message. */
   headers?: Record<string, unknown> | undefined;
   /** 0 to 9, highest first. */
   priority?: number | undefined;
@@ -102,7 +103,7 @@ function encode(item: BatchItem, connection: Connection): object {
   return {
     ...encodePayload(payload),
     key: keyText(key),
-    headers: uid == null ? headers : headersWithUid(headers, uid),
+    headers: headersToSend(headers, uid),
     priority,
     delay_seconds: roundUp(delaySeconds),
     ttl_seconds: roundUp(ttlSeconds),

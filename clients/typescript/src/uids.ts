@@ -59,11 +59,17 @@ function checkUid(uid: unknown): void {
   }
 }
 
-/** Servers up to 0.9 accept the header, but not the member `uid`. */
-export function headersWithUid(headers: unknown, uid: string): object {
-  checkUid(uid);
-  if (headers != null && (typeof headers !== 'object' || Array.isArray(headers))) throw new TypeError('headers must be an object');
-  return { ...headers, [UID_HEADER]: uid };
+/** Such a header tells Nixie about one message, and would misidentify a message to which a handler passes it on. */
+const isReserved = (name: string): boolean => /^(x-)?nixie-/.test(name) && name !== 'nixie-due';
+
+/** The headers of a new message. Servers up to 0.9 accept the uid's header, but not the member `uid`. */
+export function headersToSend(headers: unknown, uid: string | undefined): object | undefined {
+  if (uid != null) checkUid(uid);
+  else if (headers == null) return undefined;
+  const plain: unknown = JSON.parse(JSON.stringify(headers ?? {})); // applies toJSON
+  if (typeof plain !== 'object' || plain === null || Array.isArray(plain)) throw new TypeError('headers must be an object');
+  const own = Object.fromEntries(Object.entries(plain).filter(([name]) => !isReserved(name)));
+  return uid == null ? own : { ...own, [UID_HEADER]: uid };
 }
 
 /** On this route, `path_name` can replace only the uid, and not the queue's name. */

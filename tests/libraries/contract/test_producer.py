@@ -194,3 +194,14 @@ def test_a_handler_runs_without_a_server(launch):
     program.call("handle", text="é")
     assert program.events() == [{"event": "start", "id": 1, "queue": "test", "attempt": 1, "key": None, "headers": {}, "hex": "c3a9"}]
     assert program.error("handle", text="fail")["error"] == "card declined"
+
+
+def test_passed_on_headers_do_not_identify_the_new_message(connect, queue):
+    own = {"tenant": "7", "nixie-due": "2027-01-05T01:30:00Z", "traceparent": f"00-{'1' * 32}-{'2' * 16}-01"}
+    headers = own | {"nixie-uid": "parent", "nixie-schedule": "nightly", "nixie-redrive": "1.1.1", "x-nixie-idempotency-key": "k"}
+    parent = queue.enqueue(headers=headers)["id"]
+    producer, job = connect(), {"text": "child", "headers": headers}
+    producer.call("enqueue", queue=queue.name, job=job)
+    producer.call("batch", queue=queue.name, jobs=[job, job])
+    assert [message["headers"] for message in queue.all()] == [headers, own, own, own]
+    assert queue.client.get(f"/queues/{queue.name}/uids/parent").json["id"] == parent

@@ -344,7 +344,7 @@ def test_awkward_queue_names(connect, orders):
 
 
 def test_an_invalid_uid_is_refused_by_the_library(connect, queue, language):
-    """Go's program cannot get a text that is not Unicode from JSON. The same header without the option remains an ordinary one."""
+    """Go's program cannot get a text that is not Unicode from JSON. The same header without the option is left out."""
     producer = connect()
     for uid in ["", "x" * 129, "é" * 64 + "x", "a\0b"] + ["\ud800"] * (language != "go"):
         job = {"text": "x", "uid": uid}

@@ -27,16 +27,12 @@ def test_wrong_arguments(nixie, producer, proxy):
                           (lambda: nixie.Client(timeout="5s"), "timeout"),
                           (lambda: nixie.Worker("q", lambda: None), "one argument"),
                           (lambda: nixie.Worker("q", print, grace_seconds="5s"), "grace_seconds"),
+                          (lambda: nixie.Client(proxy.address).enqueue_batch("q", {"to": "ada"}), "list of payloads"),
                           (lambda: nixie.Worker("q", print, version=2), "version"),
                           (lambda: nixie.Worker("q", print, client=proxy.address), "nixie.Client")]:
         with pytest.raises((TypeError, ValueError), match=message):
             call()
     assert not proxy.requests
-
-
-def test_a_dict_as_a_batch_causes_a_warning(producer, queue):
-    with pytest.warns(UserWarning, match="only the keys"):
-        assert len(producer.enqueue_batch(queue.name, dict.fromkeys("aba"))) == 2
 
 
 def test_messages_without_a_server(nixie):

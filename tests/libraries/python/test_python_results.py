@@ -52,13 +52,20 @@ def test_the_uid_joins_the_other_headers(producer, queue):
     assert [producer.outcome(queue.name, uid).id for uid in ("first", "typed")] == [ids[0], ids[2]] and headers == {"a": 1}
 
 
+def test_only_the_option_sets_a_uid(nixie, producer, queue):
+    headers, typed = {"nixie-uid": "parent"}, [{"name": "nixie-uid", "value": "parent"}, {"name": "b", "value": "2"}]
+    producer.enqueue_batch(queue.name, ["x", ("x", {"uid": "child"})], headers=headers)
+    producer.enqueue_batch(queue.name, ["x", ("x", {"uid": "typed"})], header_list=typed)
+    assert [message.get("headers", {}).get("nixie-uid") for message in queue.all()] == [None, "child", None, "typed"]
+    assert nixie.Message.create("x", headers=headers).headers == headers == {"nixie-uid": "parent"}
+
+
 def test_bad_arguments(producer):
     for call, error in [(lambda: producer.enqueue("q", "x", uid=""), "1 to 128 bytes"),
                         (lambda: producer.enqueue("q", "x", uid="é" * 64 + "x"), "1 to 128 bytes"),
                         (lambda: producer.enqueue("q", "x", uid="a\0"), "NUL"),
                         (lambda: producer.enqueue("q", "x", uid="\ud800"), "surrogates"),
                         (lambda: producer.enqueue("q", "x", uid=True), "str, int or UUID"),
-                        (lambda: producer.enqueue("q", "x", uid="a", headers={"nixie-uid": "b"}), "only one"),
                         (lambda: producer.enqueue_batch("q", ["x", "y"], uid="a"), "its own uid"),
                         (lambda: producer.outcome("q", ""), "1 to 128 bytes"),
                         (lambda: producer.outcome("q", "a", wait=-1), "negative"),

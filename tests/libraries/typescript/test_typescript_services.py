@@ -114,11 +114,12 @@ def test_wrong_arguments(node, refusing):
 def test_doubtful_arguments_cause_one_warning_each(orders, node):
     lines = node(NIXIE_SERVER=orders().url, code="""
         await nixie.work('orders', () => {}, { concurency: 8, signal: AbortSignal.abort() });
-        for (const payload of 'ab') await new nixie.Client({ concurrency: 8, database: 'shop' }).enqueue(undefined, payload, 60);
+        for (const payload of 'ab') await new nixie.Client({ concurrency: 8, database: 'shop' }).enqueue('orders', payload);
+        await assert.rejects(new nixie.Client().enqueue(undefined, 'x'), /queue name must be a string/);
+        await assert.rejects(new nixie.Client().enqueue('orders', 'x', 60), /options must be an object/);
     """).finish()
     assert [line.partition("NixieWarning: ")[2] for line in lines if "NixieWarning: " in line] == [
-        'ignoring the unknown option "concurency"', 'ignoring the unknown option "database"',
-        "ignoring options of type number; pass an object", "the queue name should be a string, not undefined"]
+        'ignoring the unknown option "concurency"', 'ignoring the unknown option "database"']
 
 
 def test_a_handler_without_a_server(node):

@@ -59,9 +59,17 @@ public final class Job {
             return this;
         }
 
+        /** Ignores Nixie's own headers, so a handler can pass on those of its message. */
         public Builder header(String name, Object value) {
-            headers.put(Objects.requireNonNull(name, "the header name is null"), value);
+            if (!isReserved(Objects.requireNonNull(name, "the header name is null"))) {
+                headers.put(name, value);
+            }
             return this;
+        }
+
+        /** Such a header tells Nixie about one message, and would misidentify another. */
+        private static boolean isReserved(String name) {
+            return (name.startsWith("nixie-") || name.startsWith("x-nixie-")) && !name.equals("nixie-due");
         }
 
         /** 0 to 9, highest first. */
@@ -97,7 +105,8 @@ public final class Job {
          * message that has it, and does not deduplicate.
          */
         public Builder uid(String uid) {
-            return header(Uids.HEADER, Uids.check(uid));
+            headers.put(Uids.HEADER, Uids.check(uid));
+            return this;
         }
 
         public Job build() {
