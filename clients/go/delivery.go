@@ -135,7 +135,7 @@ func (d *delivery) handle(ctx context.Context) {
 		return err
 	}, func(err error) {
 		switch {
-		case err == nil:
+		case err == nil && ctx.Err() == nil:
 			success := action{Action: "succeed"}
 			if stored := returned.Load(); stored != nil {
 				success.handlerResult = *stored
@@ -143,7 +143,7 @@ func (d *delivery) handle(ctx context.Context) {
 			d.outcome <- success
 		case postponed != nil:
 			d.outcome <- action{Action: "release", DelaySeconds: roundUp(postponed.delay)}
-		case ctx.Err() != nil: // an error that follows the cancellation is not the message's fault
+		case ctx.Err() != nil: // the handler may have stopped early, and its error is not the message's fault
 			d.outcome <- release
 		default:
 			d.outcome <- d.failWith(err, describe(err), isPermanent)

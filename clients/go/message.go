@@ -12,7 +12,7 @@ import (
 // See [Permanent] and [Postpone] for the other outcomes.
 //
 // The context is cancelled with the cause [ErrLeaseLost], [ErrTimeLimit] or [ErrShutdown]. Another worker may then get the message,
-// and a handler that stops early must return an error.
+// and it does not succeed even if the handler returns nil.
 type Handler func(ctx context.Context, message *Message) error
 
 // Middleware wraps a handler, for example in a span or a transaction.

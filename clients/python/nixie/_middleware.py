@@ -3,6 +3,7 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
+from ._completion import wait_for
 from ._message import Message
 
 Handler = Callable[[Message], Any]
@@ -21,7 +22,7 @@ def combine(middleware: Middleware, handler: Handler) -> Handler:
         raise TypeError("the middleware and the handler must both be async, or neither")
 
     def call_handler(message: Message) -> object:
-        result = handler(message)
+        result = wait_for(handler(message))
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("the handler returned a coroutine; with a middleware, define both with async def")

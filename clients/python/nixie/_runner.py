@@ -15,12 +15,13 @@ import inspect
 import logging
 import threading
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
 from . import _django, _stacks
 from ._application import declare
+from ._completion import complete, wait_for
 from ._errors import NixieError, PermanentError, Postpone, PostponeUnstarted, describe
 from ._message import Message
 from ._middleware import is_async
@@ -46,14 +47,6 @@ def cancel(task: asyncio.Task[Any]) -> None:
 
     task.cancel()
     task.get_loop().call_later(CLEANUP_SECONDS, close)
-
-
-async def complete(awaitable: Awaitable[Any]) -> Any:
-    """Also runs a coroutine that is returned without `await`. Its message would otherwise succeed without being processed."""
-    result = await awaitable
-    while inspect.iscoroutine(result) and inspect.getcoroutinestate(result) == inspect.CORO_CREATED:
-        result = await result
-    return result
 
 
 def discard(result: object) -> None:
@@ -236,7 +229,7 @@ class Runner:
         self._threads[message], message._runner = threading.current_thread(), self
         try:
             _django.before_function()
-            result, outcome = (self._handler(message), SUCCEED) if self._session.begin(message) else (None, RELEASE)
+            result, outcome = (wait_for(self._handler(message)), SUCCEED) if self._session.begin(message) else (None, RELEASE)
             if outcome is SUCCEED and (result is None or not inspect.isawaitable(result)):
                 outcome = self._success(message, result)
             elif result is not None and self._loop is None:

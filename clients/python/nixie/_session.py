@@ -149,6 +149,8 @@ class Session:
                 is_complete = outcome["action"] == "succeed" and not message._was_told_to_stop
                 if not (is_complete and cancellation.outcome is RELEASE):
                     item = make_item(message, cancellation.outcome)
+            elif outcome["action"] == "succeed" and message._was_told_to_stop:  # the server may still hold an unconfirmed lease
+                item = make_item(message, RELEASE)
             self._running.remove(message)
             if message._lease.has_ended:
                 self._add_free(1)

@@ -16,9 +16,10 @@ from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
+from ._completion import complete
 from ._errors import PostponeUnstarted
 from ._message import Message
-from ._runner import BLOCKED_LOOP_SECONDS, CLEANUP_SECONDS, cancel, complete
+from ._runner import BLOCKED_LOOP_SECONDS, CLEANUP_SECONDS, cancel
 
 _current_job: contextvars.ContextVar["LoopJob | None"] = contextvars.ContextVar("nixie.job", default=None)
 

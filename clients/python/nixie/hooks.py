@@ -9,12 +9,16 @@ import inspect
 import logging
 from collections.abc import Callable, Mapping
 from types import TracebackType
-from typing import Any
+from typing import Any, overload
 
 from ._application import package_of_handler, package_of_module
+from ._completion import finish
 from ._reporter import SOLE_DELIVERY, Locator, Reporter, report_by_id
 
 __all__ = ["Reporting", "amqp_properties", "celery", "dramatiq", "lambda_batch", "pika", "pubsub", "servicebus", "sqs"]
+
+RecordHandler = Callable[[Any], object]
+LambdaHandler = Callable[[Mapping[str, Any], object], dict[str, list[dict[str, str]]]]
 
 _log = logging.getLogger("nixie")
 _shared = Reporter()
@@ -78,12 +82,27 @@ def servicebus(receiver: Any, message: Any, *, reporter: Reporter | None = None)
     return Reporting(reporter, lambda: (receiver.entity_path.rpartition("/Subscriptions/")[2], {"message_id": message.message_id}))
 
 
-def lambda_batch(handler: Callable[[Any], object], *,
-                 reporter: Reporter | None = None) -> Callable[[Mapping[str, Any], object], dict[str, list[dict[str, str]]]]:
-    """Turns a function of one SQS record into a Lambda handler that returns a partial batch response.
+@overload
+def lambda_batch(handler: RecordHandler, *, partial: bool, reporter: Reporter | None = None) -> LambdaHandler: ...
+@overload
+def lambda_batch(*, partial: bool, reporter: Reporter | None = None) -> Callable[[RecordHandler], LambdaHandler]: ...
 
-    The event source mapping must have ReportBatchItemFailures, or Lambda deletes the failed messages.
+
+def lambda_batch(handler: RecordHandler | None = None, *, partial: bool | None = None,
+                 reporter: Reporter | None = None) -> LambdaHandler | Callable[[RecordHandler], LambdaHandler]:
+    """Turns a function of one SQS record into a Lambda handler. Without `handler`, it returns a decorator.
+
+    `partial` says whether the event source mapping has ReportBatchItemFailures. If so, the handler returns the failed records. Otherwise,
+    it raises the first failure after its reports, and Lambda retries the whole batch.
     """
+    if not isinstance(partial, bool):
+        raise TypeError("lambda_batch needs partial=True if the event source mapping has ReportBatchItemFailures, or else partial=False")
+    if handler is None:
+        return functools.partial(_wrap_for_lambda, partial=partial, reporter=reporter)
+    return _wrap_for_lambda(handler, partial=partial, reporter=reporter)
+
+
+def _wrap_for_lambda(handler: RecordHandler, *, partial: bool, reporter: Reporter | None) -> LambdaHandler:
     if inspect.iscoroutinefunction(handler):
         raise TypeError("Lambda does not await handlers; call asyncio.run in an ordinary function")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
@@ -95,17 +114,21 @@ def lambda_batch(handler: Callable[[Any], object], *,
         if not all(record.get("eventSource") == "aws:sqs" for record in records):
             raise ValueError("lambda_batch handles only SQS events")
         failures: list[dict[str, str]] = []
+        first_error: Exception | None = None
         for record in records:
             queue, message_id = record["eventSourceARN"].rpartition(":")[2], record["messageId"]
             if failures and queue.endswith(".fifo"):  # a later message must not overtake the failed one
                 failures.append({"itemIdentifier": message_id})
                 continue
             try:
-                handler(record)
+                finish(handler(record))
             except Exception as error:
+                first_error = error if first_error is None else first_error
                 failures.append({"itemIdentifier": message_id})
                 _log.error("message %s of %s failed", message_id, queue, exc_info=error)
                 report_by_id(reporter or _shared, queue, message_id, error, package)
+        if first_error is not None and not partial:
+            raise first_error
         return {"batchItemFailures": failures}
 
     return functools.update_wrapper(handle_batch, handler)

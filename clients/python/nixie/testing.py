@@ -1,8 +1,6 @@
 """A temporary server for an application's tests. pytest offers it as the fixture `nixie_server`."""
-import asyncio
 import contextlib
 import dataclasses
-import inspect
 import os
 import pathlib
 import shutil
@@ -16,10 +14,10 @@ from typing import Any
 from unittest import mock
 
 from ._client import Client
+from ._completion import finish
 from ._errors import ApiError, NixieError, PermanentError, Postpone, describe
 from ._message import Message
 from ._results import result_members
-from ._runner import complete
 from ._timetable import Timetable
 from ._transport import Transport, encode, queue_path
 from ._worker import ExceptionTypes, check_handler
@@ -119,8 +117,7 @@ class Server:
             return self._post(message.queue, f"messages/{message.id}/{action}", **fields)
 
         try:
-            if inspect.isawaitable(result := handler(message)):
-                result = asyncio.run(complete(result))
+            result = finish(handler(message))
         except Postpone as postponement:
             reply = settle("release", delay_seconds=postponement.delay_seconds)
         except Exception as error:

@@ -1,6 +1,6 @@
 // Hooks for consumers of other protocols. The parameter types name only the members that a hook reads, so no framework is imported.
 import { createHash } from 'node:crypto';
-import { checkHandler, processId } from './process.js';
+import { checkHandler, processId, refuseGenerator } from './process.js';
 import { Reporter } from './reporter.js';
 
 const shared = new Reporter();
@@ -87,18 +87,29 @@ export function amqpProperties(reporter = shared): Record<string, string> {
   return { connection_name: name, 'x-nixie-process': processId, ...(version && { 'x-nixie-version': version }) };
 }
 
+export interface LambdaOptions {
+  /** Whether the event source mapping has `ReportBatchItemFailures`. Without it, Lambda deletes every record unless the handler throws. */
+  partial: boolean;
+  reporter?: Reporter | undefined;
+}
+
 /**
- * Returns a Lambda handler for an SQS event source, which must have `ReportBatchItemFailures` enabled. It calls `handler` for one
- * record after the other, and logs, reports and returns those that throw. In a FIFO queue, the records after a failure are returned
+ * Returns a Lambda handler for an SQS event source. It calls `handler` for one record after the other, and logs and reports those that
+ * throw. With `partial`, it then returns them, and otherwise it throws the first error. In a FIFO queue, the records after a failure stay
  * unprocessed.
  */
 export function lambdaBatch<R extends LambdaRecord, C>(
   handler: (record: R, context: C) => unknown,
-  reporter = shared,
+  options: LambdaOptions,
 ): (event: { Records: R[] }, context: C) => Promise<{ batchItemFailures: { itemIdentifier: string }[] }> {
   checkHandler(handler);
+  const { partial, reporter = shared } = Object(options) as Partial<LambdaOptions>;
+  if (typeof partial !== 'boolean') {
+    throw new TypeError('lambdaBatch needs { partial: true } if the event source mapping has ReportBatchItemFailures, or else false');
+  }
   return async ({ Records }, context) => {
     const batchItemFailures: { itemIdentifier: string }[] = [];
+    const errors: unknown[] = [];
     for (const record of Records) {
       const { messageId, eventSourceARN: arn } = record;
       const queue = arn.slice(arn.lastIndexOf(':') + 1);
@@ -107,13 +118,15 @@ export function lambdaBatch<R extends LambdaRecord, C>(
         continue;
       }
       try {
-        await handler(record, context);
+        refuseGenerator(await handler(record, context));
       } catch (error) {
+        errors.push(error);
         console.error(`message ${messageId} failed:`, error);
         batchItemFailures.push({ itemIdentifier: messageId });
         await reporter.report(queue, messageId, error);
       }
     }
+    if (errors.length > 0 && !partial) throw errors[0];
     return { batchItemFailures };
   };
 }

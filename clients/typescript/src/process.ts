@@ -1,8 +1,9 @@
 // Defaults and checks for the options that clients, workers and reporters share.
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { isGeneratorFunction } from 'node:util/types';
+import { isGeneratorFunction, isGeneratorObject } from 'node:util/types';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { PermanentError } from './errors.js';
 import { describe, truncate } from './failure.js';
 import type { ProcessOptions } from './options.js';
 
@@ -58,6 +59,12 @@ export function checkHandler(handler: unknown, name = 'handler'): void {
   if (typeof handler !== 'function' || isGeneratorFunction(handler)) {
     throw new TypeError(`the ${name} must be a function, and not a generator`);
   }
+}
+
+/** For a handler's return value, because a wrapper hides a generator function from `checkHandler`. */
+export function refuseGenerator(returned: unknown): unknown {
+  if (isGeneratorObject(returned)) throw new PermanentError('the handler returned a generator, whose code would never run');
+  return returned;
 }
 
 /** Converts an option to milliseconds. Node.js timers overflow after 24 days. */

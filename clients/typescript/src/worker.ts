@@ -13,7 +13,7 @@ import { Latch, pauseUntilAny } from './latch.js';
 import { type Message, messageOf } from './message.js';
 import type { ProcessOptions } from './options.js';
 import { Presence } from './presence.js';
-import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds } from './process.js';
+import { checkHandler, type ErrorLogger, errorLoggerOf, identityOf, loggerOf, milliseconds, refuseGenerator } from './process.js';
 import { sendOrShorten } from './refusals.js';
 import { errorOf } from './response.js';
 import { resultMembers } from './results.js';
@@ -98,25 +98,42 @@ function leaseSecondsOf(claimed: Claimed): number {
   return Math.max(1, (parse(claimed.lease_expires_at) - parse(claimed.updated_at)) / 1000);
 }
 
+/** A call of a middleware's `next`. Because it is a subclass, `await` also goes through its `then`. */
+class Call<T> extends Promise<T> {
+  isObserved = false;
+
+  override then<A = T, B = never>(
+    onValue?: ((value: T) => A | PromiseLike<A>) | null,
+    onError?: ((error: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.isObserved = true;
+    return super.then(onValue, onError);
+  }
+}
+
 /**
- * The attempt also waits for a call of `next` that the middleware has not awaited, so that a running handler is never a success. It
- * resolves to the handler's return value, which a middleware need not pass on.
+ * The attempt also depends on a call of `next` that the middleware has not awaited, so that a running or failed handler is never a success.
+ * It resolves to the handler's return value, which a middleware need not pass on.
  */
 function combine(middleware: Middleware, handler: Handler): Handler {
   return async (message) => {
-    const running = new Set<Promise<unknown>>();
+    const calls: Call<unknown>[] = [];
+    const ended = new Set<Call<unknown>>();
     let returned: unknown;
     await middleware(message, (passed = message) => {
-      const call = Promise.resolve(passed).then(handler);
-      const forget = (): unknown => running.delete(call);
-      running.add(call);
+      const call = new Call((resolve) => {
+        resolve(Promise.resolve(passed).then(handler));
+      });
+      const end = (): unknown => ended.add(call);
+      calls.push(call);
       call.then((value) => {
         returned = value;
-        forget();
-      }, forget);
+        end();
+      }, end);
+      call.isObserved = false; // only the middleware's use counts
       return call;
     });
-    await Promise.all(running);
+    await Promise.all(calls.filter((call) => !ended.has(call) || !call.isObserved));
     return returned;
   };
 }
@@ -335,9 +352,12 @@ class Worker {
         };
         timeLimit.set(claimed.max_attempt_seconds);
         const handler = this.#handler; // as a method, its frame would be named after this class
-        Promise.resolve(handler(messageOf(this.queue, claimed, cancelled.signal))).then((returned) => {
-          resolve(fixedOutcome ?? this.#success(claimed, returned));
-        }, reject);
+        Promise.resolve(handler(messageOf(this.queue, claimed, cancelled.signal)))
+          .then(refuseGenerator)
+          .then((returned) => {
+            // A handler that has lost its lease may have stopped early.
+            resolve(fixedOutcome ?? (cancelled.signal.aborted ? { action: 'release' } : this.#success(claimed, returned)));
+          }, reject);
       });
     } catch (error) {
       if (fixedOutcome) return fixedOutcome;

@@ -61,3 +61,17 @@ def test_the_end_of_the_grace_period_does_not_hide_a_timeout(work, queue):
     worker.wait_for(lambda: worker.events("cancelled"))
     worker.stop()
     assert (queue.read(message)["status"], queue.read(message)["error_class"]) == ("dead", "attempt_timeout")
+
+
+def test_a_handler_that_returns_after_unconfirmed_extensions_is_no_success(work, connect, queue, proxy):
+    """The server still holds the lease, and would accept the success."""
+    def lose_extension_replies(path, forward):
+        status, body = forward()
+        is_extension = path.endswith("/settle") and any(result.get("status") == "processing" for result in json.loads(body)["results"])
+        return None if is_extension and not worker.events("cancelled") else (status, body)
+
+    message = queue.enqueue("rollback 0 return")
+    worker = connect(proxy.address)
+    proxy.intercept = lose_extension_replies
+    work(worker, lease=3).wait_for(lambda: len(worker.events()) > 1 or queue.counts()["succeeded"])
+    assert (queue.read(message)["deliveries"], queue.read(message)["retry_count"]) == (2, 0)

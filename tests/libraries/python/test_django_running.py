@@ -46,6 +46,11 @@ async def fails_behind_a_decorator():
 
 
 @task
+def fails_in_a_pool():
+    return concurrent.futures.ThreadPoolExecutor().submit({}.pop, 1)
+
+
+@task
 def generator():
     yield
 
@@ -208,12 +213,13 @@ def said(worker):
 
 
 def test_no_task_succeeds_without_running(project):
-    send(project.queue, "behind_a_decorator", "forgets_await", "fails_behind_a_decorator", "generator", "async_generator")
+    send(project.queue, "behind_a_decorator", "forgets_await", "fails_behind_a_decorator", "generator", "async_generator",
+         "fails_in_a_pool")
     with project.worker() as worker:
-        project.wait(worker, succeeded=2, dead=3)
+        project.wait(worker, succeeded=2, dead=4)
     assert said(worker) == ["behind a decorator"] * 2
     assert sorted((letter["error_class"], letter["retry_count"]) for letter in project.queue.letters()) == [
-        ("KeyError", 3), ("PermanentError", 1), ("PermanentError", 1)]
+        ("KeyError", 3), ("KeyError", 3), ("PermanentError", 1), ("PermanentError", 1)]
     assert "[task store.tasks.generator] PermanentError: the task returned a generator" in project.run("nixie groups default")
 
 
@@ -373,7 +379,7 @@ def test_a_dead_task_is_one_event_in_sentry(tmp_path, site, start, version, comm
         return event["exception"]["values"][-1]["type"], (event.get("user") or {}).get("id"), breadcrumbs, event["tags"]["site"]
 
     project = Project(tmp_path, site, start(test_clock=False), variant=f"-sentry-{version}")
-    project.append("mysite/settings.py", f'TASKS["default"]["OPTIONS"] = {{"on_commit": "default", "enqueue_seconds": 1}}\n{SENTRY}')
+    project.append("mysite/settings.py", f'TASKS["default"]["OPTIONS"] = {{"enqueue_seconds": 1}}\n{SENTRY}')
     project.append("store/tasks.py", TASKS + SENTRY_TASKS)
     project.queue.put(max_attempt_seconds=3, backoff={"kind": "fixed", "base_seconds": 0})
     for user, failures in ("succeeds", 0), ("recovers", 2), ("dies", 3):
@@ -383,7 +389,8 @@ def test_a_dead_task_is_one_event_in_sentry(tmp_path, site, start, version, comm
     with project.worker(command) as worker:
         project.wait(worker, succeeded=2, dead=5)
     project.env["NIXIE_SERVER"] = refusing
-    project.shell("from django.db import transaction\nwith transaction.atomic():\n    anonymous.enqueue()")
+    script = "from django.db import transaction\nfrom store.tasks import anonymous\nwith transaction.atomic():\n    anonymous.enqueue()"
+    project.run(f"! python manage.py shell -c '{script}'")
     events = [json.loads(line) for line in (project.folder / "events").read_text().splitlines()]
     others = "ValueError", "UnknownTask", "TimeoutError", "TimeoutError", "UnavailableError"
     assert list(map(summary, events)) == [("KeyError", "dies", ["dies"], "shop"), *((name, None, [], "shop") for name in others)]

@@ -4,6 +4,7 @@ import json
 import socket
 import threading
 import types
+from concurrent.futures import ThreadPoolExecutor
 
 import pika
 import pytest
@@ -182,7 +183,7 @@ def test_lambda(program, broker):
               {"Records": [record(str(i), order, "orders.fifo") for i, order in enumerate(["good", "bad", "good"])]}]
     failed = client.receive_message(QueueUrl=url)["Messages"][0]
     runtime = f"import json, signal\nprint(json.dumps([handler(event, None) for event in {events}]), flush=True)\nsignal.pause()\n"
-    worker = program(samples("hooks.md#aws-lambda")[0] + runtime, broker)
+    worker = program(samples("hooks.md#aws-lambda")[0].replace("partial=False", "partial=True") + runtime, broker)
     response = json.dumps([
         {"batchItemFailures": [{"itemIdentifier": ids[0]}]}, {"batchItemFailures": [{"itemIdentifier": "1"}, {"itemIdentifier": "2"}]}])
     worker.until(lambda: response in worker.output.read_text(), lambda: f"expected {response}")
@@ -225,20 +226,48 @@ def test_only_a_late_report_has_a_timestamp(nixie, proxy, monkeypatch):
     assert ["timestamp_ms" in json.loads(body) for _, _, body in proxy.requests] == [False, True]
 
 
-def test_lambda_calls_a_replaced_report(nixie):
-    reported = []
-
+@pytest.fixture
+def recorder(nixie):
     class Recorder(nixie.Reporter):
         def report(self, queue, message_id, error):
-            reported.append((queue, message_id, type(error)))
+            self.reported.append((queue, message_id, type(error)))
 
-    nixie.hooks.lambda_batch(lambda record: 1 / 0, reporter=Recorder())({"Records": [record("7", "bad", "orders")]})
-    assert reported == [("orders", "7", ZeroDivisionError)]
+    reporter = Recorder()
+    reporter.reported = []
+    return reporter
 
 
-def test_lambda_refuses_a_generator(nixie):
+def divide(record):
+    return 1 / int(record["body"])
+
+
+async def divide_async(record):
+    return divide(record)
+
+
+@pytest.mark.parametrize("handler", [divide, lambda record: divide_async(record), lambda record: ThreadPoolExecutor(1).submit(divide, record)],
+                         ids=["function", "wrapped coroutine", "future"])
+def test_lambda_reports_and_returns_a_failure(nixie, recorder, handler):
+    response = nixie.hooks.lambda_batch(handler, partial=True, reporter=recorder)({"Records": [record("7", "0", "orders")]})
+    assert response == {"batchItemFailures": [{"itemIdentifier": "7"}]} and recorder.reported == [("orders", "7", ZeroDivisionError)]
+
+
+@pytest.mark.parametrize("queue_name, count", [("orders", 2), ("orders.fifo", 1)])
+def test_lambda_without_partial_responses_raises_after_its_reports(nixie, recorder, queue_name, count):
+    handler = nixie.hooks.lambda_batch(partial=False, reporter=recorder)(divide)
+    records = [record(id, body, queue_name) for id, body in zip("abc", "10x", strict=True)]
+    assert handler({"Records": records[:1]}) == {"batchItemFailures": []}
+    with pytest.raises(ZeroDivisionError):
+        handler({"Records": records})
+    assert recorder.reported == [(queue_name, "b", ZeroDivisionError), (queue_name, "c", ValueError)][:count]
+
+
+def test_lambda_refuses_a_generator_and_an_undeclared_mapping(nixie):
     with pytest.raises(TypeError, match="generator"):
-        nixie.hooks.lambda_batch(lambda record: (yield record))
+        nixie.hooks.lambda_batch(lambda record: (yield record), partial=True)
+    for options in {}, {"partial": "false"}:
+        with pytest.raises(TypeError, match="ReportBatchItemFailures"):
+            nixie.hooks.lambda_batch(divide, **options)
 
 
 def test_a_hook_that_cannot_report_only_logs(nixie, proxy, monkeypatch, caplog):

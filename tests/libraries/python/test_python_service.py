@@ -67,6 +67,39 @@ def test_a_coroutine_that_is_returned_without_await_decides_the_outcome(run, que
     assert queue.read(message)["last_error"] == "'zip'"
 
 
+def fail_in_a_pool(message):
+    return concurrent.futures.ThreadPoolExecutor(1).submit(fail, message)
+
+
+async def fail_in_a_pool_async(message):
+    return fail_in_a_pool(message)
+
+
+async def fail_in_a_task(message):
+    return asyncio.create_task(fail_async(message))
+
+
+def drop_result(message, handler):
+    handler(message)
+
+
+@pytest.mark.parametrize("handler, middleware, error", [
+    (fail_in_a_pool, None, "'zip'"), (fail_in_a_pool, drop_result, "'zip'"), (fail_in_a_pool_async, None, "'zip'"),
+    (fail_in_a_task, None, "'zip'"), (lambda message: (fail(message) for _ in "x"), None, "generator")])
+def test_other_returned_work_decides_the_outcome(run, queue, handler, middleware, error):
+    message = queue.enqueue(max_retries=1)
+    run(handler, middleware=middleware)
+    eventually(lambda: queue.read(message)["status"] in ("dead", "succeeded"))
+    assert error in queue.read(message)["last_error"]
+
+
+def test_the_value_of_a_returned_future_is_the_result(run, queue):
+    message = queue.enqueue()
+    run(lambda _message: concurrent.futures.ThreadPoolExecutor(1).submit(str, 7), results=True)
+    eventually(lambda: queue.counts()["succeeded"])
+    assert queue.read(message)["result"] == "7"
+
+
 def test_an_async_middleware_gets_the_handler_itself(run, queue):
     received = []
 

@@ -31,7 +31,7 @@ def project(tmp_path_factory):
     for page in ("typescript.md", "hooks.md#sqs-consumer", "hooks.md#amqplib", "web-frameworks.md"):
         for name, text in guides.files(page, "ts").items():
             (app / name).write_text(text)
-    (app / "lambda.ts").write_text(guides.samples("hooks.md#aws-lambda", "ts")[0])
+    (app / "lambda.ts").write_text(guides.samples("hooks.md#aws-lambda", "ts")[0].replace("partial: false", "partial: true"))
     shutil.copy(ROOT / "examples/workers/worker.mjs", app / "example.mjs")
     options = {"strict": True, "exactOptionalPropertyTypes": True, "skipLibCheck": True, "module": "nodenext", "target": "es2022",
                "lib": ["es2022"], "types": ["node"]}

@@ -107,6 +107,22 @@ def test_lambda(orders, node):
     w.wait_for(lambda: causes(q) == [(*PAYMENT_TIMEOUT, 1)])
 
 
+def test_lambda_without_partial_responses_throws_after_its_reports(node):
+    node(code="""
+        for (const options of [undefined, {}, { partial: 'false' }, new nixie.Reporter()]) {
+          assert.throws(() => nixie.lambdaBatch(() => {}, options), /ReportBatchItemFailures/);
+        }
+        const reported = [];
+        const reporter = { report: async (queue, id) => reported.push(id) };
+        const handler = nixie.lambdaBatch(({ body }) => JSON.parse(body), { partial: false, reporter });
+        const Records = ['1', '{', '['].map((body) => ({ messageId: body, body, eventSourceARN: 'arn:orders' }));
+        assert.deepEqual(await handler({ Records: Records.slice(0, 1) }), { batchItemFailures: [] });
+        await assert.rejects(handler({ Records }), SyntaxError);
+        assert.deepEqual(reported, ['{', '[']);
+        await assert.rejects(nixie.lambdaBatch(() => (function* () {})(), { partial: false, reporter })({ Records }), /generator/);
+    """).finish()
+
+
 def test_a_report_is_retried_after_an_outage(orders, node):
     q = orders()
     q.put(max_retries=1)
@@ -144,7 +160,7 @@ def test_hooks_change_no_outcome_when_nixie_fails(orders, node, hanging, refusin
           assert.equal(await nixie.sqsHandler('orders', () => 7, reporter)({}), 7);
           await nixie.reportAmqp('orders', null, error, reporter);
           const Records = ['a', 'b', 'c'].map((messageId) => ({ messageId, eventSourceARN: 'arn:aws:sqs:eu-west-1:0:orders.fifo' }));
-          const result = await nixie.lambdaBatch(({ messageId }) => messageId === 'b' && fail(), reporter)({ Records });
+          const result = await nixie.lambdaBatch(({ messageId }) => messageId === 'b' && fail(), { partial: true, reporter })({ Records });
           assert.deepEqual(result, { batchItemFailures: [{ itemIdentifier: 'b' }, { itemIdentifier: 'c' }] });
         }
 

@@ -110,10 +110,20 @@ def test_an_unfinished_job_is_released(orders, worker, gate, options):
 @pytest.mark.parametrize("middleware, status", [
     ("(message, next) => { next(message); }", "dead"),
     ("async (message, next) => { await next().catch(() => {}); }", "succeeded"),
-], ids=["not awaited", "caught"])
+    ("async (message, next) => { next(); await new Promise(setImmediate); }", "dead"),
+    ("async (message, next) => { try { await next(); } catch {} }", "succeeded"),
+], ids=["not awaited", "caught", "failed unnoticed", "awaited and caught"])
 def test_a_middleware_hides_only_the_errors_that_it_catches(node, orders, middleware, status):
     q = orders()
     message = q.enqueue(max_retries=1)
     node(code=f"await nixie.work('orders', () => {{ throw new Error('no'); }}, {{ middleware: {middleware} }});", NIXIE_SERVER=q.url)
     eventually(lambda: is_drained(q))
     assert q.read(message)["status"] == status
+
+
+def test_a_returned_generator_is_no_success(node, orders):
+    q = orders()
+    message = q.enqueue()
+    node(code="await nixie.work('orders', () => (async function* () {})());", NIXIE_SERVER=q.url)
+    eventually(lambda: is_drained(q))
+    assert q.read(message)["reason"] == "permanent"

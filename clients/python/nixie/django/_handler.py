@@ -20,10 +20,10 @@ from django.utils import timezone
 
 from .. import _django
 from .._application import package_of_module
-from .._errors import PermanentError, Postpone, PostponeUnstarted
+from .._completion import complete, wait_for
+from .._errors import Postpone, PostponeUnstarted
 from .._identity import worker_name
 from .._message import Message
-from .._runner import complete
 from .._shared_loop import SharedLoop
 from . import _sentry
 from ._backend import NixieBackend
@@ -88,10 +88,8 @@ def call_task(result: TaskResult, message: Message) -> object:
     args = [*([TaskContext(task_result=result)] if task.takes_context else []), *result.args]
     if inspect.iscoroutinefunction(task.func):
         value = run_on_loop(functools.partial(task.acall, *args, **result.kwargs), message, has_started=False)
-    elif inspect.isawaitable(value := task.call(*args, **result.kwargs)):
+    elif inspect.isawaitable(value := wait_for(task.call(*args, **result.kwargs))):
         value = run_on_loop(lambda: value, message, has_started=True)
-    if inspect.isgenerator(value) or inspect.isasyncgen(value):
-        raise PermanentError("the task returned a generator, whose code would never run")
     return value
 
 

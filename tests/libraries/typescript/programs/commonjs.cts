@@ -2,7 +2,9 @@
 import { lambdaBatch, PermanentError, sqsHandler, work } from 'nixie';
 import type { Context, SQSHandler, SQSRecord } from 'aws-lambda';
 
-export const typed: SQSHandler = lambdaBatch((record: SQSRecord, context: Context) => record.receiptHandle + context.awsRequestId);
+export const typed: SQSHandler = lambdaBatch((record: SQSRecord, context: Context) => record.receiptHandle + context.awsRequestId, {
+  partial: true,
+});
 // @ts-expect-error: a message has no such member
 sqsHandler('orders', (message) => message.Missing);
 // @ts-expect-error: the payload must be narrowed first

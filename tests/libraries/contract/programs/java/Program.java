@@ -115,12 +115,12 @@ public final class Program {
             case "size" -> "\u00e9".repeat(Integer.parseInt(words[2]) / 2) + "x".repeat(Integer.parseInt(words[2]) % 2);
             case "not-unicode" -> "\ud800";
             case "throwing" -> new Throwing();
-            case "future" -> CompletableFuture.supplyAsync(() -> {
+            case "future" -> CompletableFuture.completedFuture(CompletableFuture.supplyAsync(() -> {
                 if (words[2].equals("fail")) {
                     throw new PermanentException(charge("card declined"));
                 }
                 return words[2];
-            }).minimalCompletionStage();
+            }).minimalCompletionStage());
             default -> {
                 List<Object> cycle = new ArrayList<>();
                 cycle.add(cycle);

@@ -92,9 +92,11 @@ final class Delivery {
             Handler next = session.handler != null ? session.handler
                     : message -> result = Results.await(session.resultHandler.handle(message));
             session.middleware.handle(new Message(claimed, session.codec), next);
-            outcome = success;
-            if (result != null) {
-                Results.add(this, success, session.codec, result);
+            if (!isCancelled()) { // an interrupted handler may have stopped early
+                outcome = success;
+                if (result != null) {
+                    Results.add(this, success, session.codec, result);
+                }
             }
         } catch (Throwable e) {
             Throwable cause = Failures.unwrap(e);

@@ -8,7 +8,7 @@ public interface Handler {
      * {@link PostponeException} for the other outcomes.
      *
      * <p>The thread is interrupted when the lease is lost, or the time limit or the shutdown's grace period ends. Another worker may then
-     * get the message, and a handler that stops early must throw.
+     * get the message, and it does not succeed even if the handler returns.
      */
     void handle(Message message) throws Exception;
 }

@@ -19,9 +19,9 @@ final class Results {
     /** Returns the value of a future, whose work is part of the attempt, and any other value unchanged. */
     static Object await(Object value) throws ExecutionException, InterruptedException {
         if (value instanceof CompletionStage<?> stage) {
-            return stage.toCompletableFuture().get();
+            return await(stage.toCompletableFuture().get());
         }
-        return value instanceof Future<?> future ? future.get() : value;
+        return value instanceof Future<?> future ? await(future.get()) : value;
     }
 
     /** Adds a handler's return value to its success. It throws nothing. */
