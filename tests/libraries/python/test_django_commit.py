@@ -25,7 +25,8 @@ def test_the_id_names_the_task_in_the_worker_and_on_the_command_line(project):
 def test_without_options_a_task_waits_for_its_transaction(project):
     project.append("mysite/settings.py", 'del TASKS["default"]["OPTIONS"]\n')
     id = project.shell("with transaction.atomic():\n    record.enqueue(1)\n    transaction.set_rollback(True)\nprint(record.enqueue(2).id)")
-    assert [(m["id"], m["payload"]) for m in project.queue.all()] == [(int(id), '{"task": "store.tasks.record", "args": [2], "kwargs": {}}')]
+    [message] = project.queue.all()
+    assert (message["id"], message["payload"]) == (int(id), '{"task": "store.tasks.record", "args": [2], "kwargs": {}}')
 
 
 def test_a_second_database_without_autocommit_holds_back_no_task(project):

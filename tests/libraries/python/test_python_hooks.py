@@ -245,7 +245,8 @@ async def divide_async(record):
     return divide(record)
 
 
-@pytest.mark.parametrize("handler", [divide, lambda record: divide_async(record), lambda record: ThreadPoolExecutor(1).submit(divide, record)],
+@pytest.mark.parametrize("handler", [divide, lambda record: divide_async(record),
+                                     lambda record: ThreadPoolExecutor(1).submit(divide, record)],
                          ids=["function", "wrapped coroutine", "future"])
 def test_lambda_reports_and_returns_a_failure(nixie, recorder, handler):
     response = nixie.hooks.lambda_batch(handler, partial=True, reporter=recorder)({"Records": [record("7", "0", "orders")]})

@@ -177,7 +177,8 @@ def expect_culprits(worker, queue, *expected):
 
 @pytest.mark.parametrize("call", [
     "consume(nixie.hooks.pika('orders', pika.BasicProperties(message_id='a')))",
-    "nixie.hooks.lambda_batch(wrapped, partial=True)({'Records': [{'messageId': 'a', 'eventSource': 'aws:sqs', 'eventSourceARN': 'arn:orders'}]})",
+    "nixie.hooks.lambda_batch(wrapped, partial=True)"
+    "({'Records': [{'messageId': 'a', 'eventSource': 'aws:sqs', 'eventSourceARN': 'arn:orders'}]})",
 ], ids=["block", "lambda"])
 def test_a_hook(program, broker, queue, installed, call):
     with pika.BlockingConnection(pika.URLParameters(broker.amqp_url)) as connection:
