@@ -95,7 +95,7 @@ func newTransport(config Config) (*transport, error) {
 		t.nodes = append(t.nodes, node)
 	}
 	if trial != "" {
-		return t, t.setToken("")
+		return t, t.setToken(os.Getenv("NIXIE_TRY_TOKEN"))
 	}
 	token := cmp.Or(config.Token, os.Getenv("NIXIE_TOKEN"))
 	if path := os.Getenv("NIXIE_TOKEN_FILE"); token == "" && path != "" {

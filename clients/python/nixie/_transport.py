@@ -142,8 +142,8 @@ class Transport:
         self._configure(server, token, cacert)
 
     def _configure(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None) -> None:
-        if trial := os.environ.get("NIXIE_TRY_SERVER"):  # set by `nixie try`, whose server has no token
-            server, token = trial, ""
+        if trial := os.environ.get("NIXIE_TRY_SERVER"):  # set by `nixie try`
+            server, token = trial, os.environ.get("NIXIE_TRY_TOKEN", "")
         server = server or os.environ.get("NIXIE_SERVER") or DEFAULT_SERVER
         self.nodes = [parse_node(address.strip()) for address in (server.split(",") if isinstance(server, str) else server)]
         token = os.environ.get("NIXIE_TOKEN") or None if token is None else token

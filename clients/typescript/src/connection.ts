@@ -101,8 +101,8 @@ export class Connection {
     const { env } = process;
     this.timeoutMs = milliseconds('timeoutSeconds', options.timeoutSeconds ?? 15);
     this.retryMs = milliseconds('retrySeconds', options.retrySeconds ?? 30);
-    // `nixie try` sets this variable. Its server has no token and no TLS.
-    if (env.NIXIE_TRY_SERVER) options = { server: env.NIXIE_TRY_SERVER, token: '', cacert: '' };
+    // `nixie try` sets these variables. Its server has no TLS.
+    if (env.NIXIE_TRY_SERVER) options = { server: env.NIXIE_TRY_SERVER, token: env.NIXIE_TRY_TOKEN ?? '', cacert: '' };
     const server = options.server ?? (env.NIXIE_SERVER || '127.0.0.1:8072');
     this.#trust = readTrust(options.cacert ?? env.NIXIE_CACERT);
     const agent = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, lookup };

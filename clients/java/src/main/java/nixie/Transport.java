@@ -47,12 +47,13 @@ final class Transport {
     private volatile boolean hasAnswered;
 
     Transport(String server, String token, Path caCert, Duration timeout, Duration retryFor) {
-        String trial = Arguments.orVariable(null, "NIXIE_TRY_SERVER", null); // set by `nixie try`, whose server has no token
+        String trial = Arguments.orVariable(null, "NIXIE_TRY_SERVER", null); // set by `nixie try`
         String[] addresses = Arguments.orVariable(trial != null ? trial : server, "NIXIE_SERVER", "127.0.0.1:8072").split(",", -1);
         nodes = Arrays.stream(addresses).map(address -> parseNode(address.strip())).toList();
         this.timeout = timeout;
         this.retryFor = retryFor;
-        this.token = trial != null ? "" : checkToken(Arguments.orVariable(token, "NIXIE_TOKEN", ""));
+        this.token = checkToken(trial != null ? Arguments.orVariable(null, "NIXIE_TRY_TOKEN", "")
+                : Arguments.orVariable(token, "NIXIE_TOKEN", ""));
         String file = trial == null && this.token.isEmpty() ? Arguments.orVariable(null, "NIXIE_TOKEN_FILE", null) : null;
         tokenFile = file == null ? null : Path.of(file);
         if (tokenFile != null) {
