@@ -14,9 +14,9 @@
 #include "engine/memory.h"
 #include "engine/queues.h"
 #include "engine/schedules.h"
+#include "engine/store/cause_status.h"
 #include "engine/store/damage.h"
 #include "engine/store/source_records.h"
-#include "model/content/placeholder.h"
 #include "model/dialect/mapping.h"
 #include "model/policy/push_policy.h"
 
@@ -140,13 +140,6 @@ struct span engine_cause_title(const struct engine *e, uint64_t key) {
     return cause_shown_title(&e->st, g, c);
 }
 
-static bool is_servers_text(const struct record_group *cause) {
-    return span_equal_str(cause->title, reason_name(cause->reason)) ||
-           span_equal_str(cause->title, OTHER_CAUSES_TITLE) ||
-           span_equal(cause->title, cause->error_class) ||
-           error_is_placeholder(cause->error_class, cause->title, (struct span){0});
-}
-
 void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title, bool shows_values,
                               struct buf *out) {
     struct buf path = {.max = SIZE_MAX};
@@ -164,7 +157,8 @@ void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title,
                                             : (struct record_group){0};
     cause.title = title;
     const struct page_title page = {.shows_values = shows_values,
-                                    .is_servers_text = is_servers_text(&cause),
+                                    .is_servers_text = cause_lacks_error(&cause) ||
+                                                       span_equal_str(title, OTHER_CAUSES_TITLE),
                                     .safe_title = shows_values ? title : safe_titles_get(e, key),
                                     .handler_path = buf_span(&path)};
     title_for_page(title, &page, out);

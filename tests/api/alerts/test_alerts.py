@@ -250,8 +250,8 @@ def test_the_signature(client, receiver):
     m = sent(client)[0]
     assert headers["Nixie-Message"] == str(m["id"])
     assert m["payload"].encode() == body
-    assert m["headers"] == {"url": receiver.url, "kind": "dead_letter", "queue": "orders"}
-    assert SECRET not in json.dumps(m)
+    assert m["headers"] == {"receiver": m["headers"]["receiver"], "kind": "dead_letter", "queue": "orders"}
+    assert SECRET not in json.dumps(m) and receiver.url not in json.dumps(m)
 
 
 def shown(q):
