@@ -2,6 +2,8 @@
  * message NUL detail. What is made of them is bounded, one line, UTF-8 if they are, and the same
  * again. */
 #include "diagnosis/fingerprint/cause.h"
+#include "diagnosis/fingerprint/safe_title.h"
+#include "diagnosis/fingerprint/title.h"
 
 #include <assert.h>
 #include <string.h>
@@ -75,6 +77,21 @@ static void check_key(const struct failure_facts *f) {
     }
 }
 
+/* The queue's name serves as the payload. */
+static void check_alert_title(const struct failure_facts *f, const struct failure_cause *cause,
+                              struct span title) {
+    struct message_reader reader = {0};
+    struct buf safe = {.max = FINGERPRINT_TITLE_MAX}, shown = {.max = SIZE_MAX};
+    reader_open(&reader, &(struct message_view){.payload = f->queue}, &(struct mask){0});
+    safe_title_write(&(struct failed_message){.reader = &reader, .mapped = &(struct mask){0}}, f,
+                     cause, &safe);
+    title_for_page(title, &(struct page_title){.safe_title = buf_span(&safe)}, &shown);
+    assert(!span_is_utf8(title) || span_is_utf8(buf_span(&shown)));
+    buf_release(&shown);
+    buf_release(&safe);
+    reader_release(&reader);
+}
+
 /* Compares the failure with one that has its queue name as the message. */
 static void check_title(const struct failure_facts *f) {
     struct buf title = {.max = FINGERPRINT_TITLE_MAX}, merged = {.max = FINGERPRINT_TITLE_MAX};
@@ -93,6 +110,7 @@ static void check_title(const struct failure_facts *f) {
     check_line(buf_span(&title), is_utf8);
     check_line(buf_span(&merged), is_utf8 && span_is_utf8(f->queue));
     assert(!is_utf8 || span_is_utf8(cause.culprit));
+    check_alert_title(f, &cause, buf_span(&merged));
     buf_release(&title);
     buf_release(&merged);
 }

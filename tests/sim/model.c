@@ -166,6 +166,8 @@ static uint64_t key_known(struct run *r, int queue, uint8_t key, bool engine_say
     const struct model_message *x = model_find(r->m, newest->id);
     if (!x || !x->idempotency_until) /* gone; or gone, and a letter with its id was imported */
         return 0;
+    if (x->state == STATE_DISCARDED && x->reason == REASON_MANUAL) /* cancelled */
+        return 0;
     return newest->until > r->m->latest || engine_says ? newest->id : 0;
 }
 
