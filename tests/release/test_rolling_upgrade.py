@@ -19,10 +19,14 @@ from .conftest import PREVIOUS, Released, build
 CURRENT = pathlib.Path(NIXIE).resolve()
 TOKEN = "secret"
 # Each setting that src/app/shared_settings.c hashes in a way of its own, and a list. No request goes to the proxy.
-SHARED_SETTINGS = {"token": TOKEN, "amqp-user": "shop:secret", "amqp-permission": "shop / .* .* .*", "payload-max": "1M", "body-max": "8M",
+SHARED_SETTINGS = {"amqp-user": "shop:secret", "amqp-permission": "shop / .* .* .*", "payload-max": "1M", "body-max": "8M",
                    "outbound": "off", "proxy": "http://127.0.0.1:1", "trust-loopback": "off",
                    "sso-proxy": "127.0.0.1", "sso-grant": "read * support", "sqs-key": "KEY:secret:shop", "default.max_retries": "3",
                    "default.lease_seconds": "10m", "default.objectives.triage_seconds": "2d"}
+# The previous release's `nixie init` and Helm chart wrote these.
+INIT_LINES = {"trust-loopback": "off", "default.objectives.finish_seconds": "1h", "default.objectives.dead_share": "5%",
+              "default.objectives.triage_seconds": "1d"}
+OTHER_VALUES = {"sqs-region": "elsewhere", "backup-interval": "2h"}
 
 
 @pytest.fixture
@@ -108,18 +112,39 @@ def test_a_rolling_upgrade_loses_nothing_and_pages_nobody(site, has_failover):
     assert json.loads(page)["problem"] == "node"
 
 
-@pytest.mark.parametrize("settings", [{"token": TOKEN}, SHARED_SETTINGS], ids=["built-in values", "given values"])
-def test_both_releases_agree_on_equal_settings(settings, broker, tmp_path):
-    """The region differs, which shows that the comparison has happened."""
+def options(settings):
+    return [f"--{name}={value}" for name, value in settings.items()]
+
+
+def find_differences(leader, standby):
+    with leader:
+        wait_until_leading(leader)
+        client = Client(leader, token=TOKEN)
+        with standby:
+            return wait_until(lambda: [name for node in client.get("/cluster").json["nodes"] for name in node["different_settings"]],
+                              "the leader has compared the settings")
+
+
+@pytest.mark.parametrize("leader_is_new", [True, False], ids=["new leader", "old leader"])
+@pytest.mark.parametrize("old, new, other", [
+    ({}, {}, "sqs-region"), (SHARED_SETTINGS, SHARED_SETTINGS, "sqs-region"), (INIT_LINES, {}, "sqs-region"),
+    (INIT_LINES, INIT_LINES, "backup-interval"),
+], ids=["built-in values", "given values", "lines that are built in", "the former init's file"])
+def test_both_releases_agree_on_equal_settings(old, new, other, leader_is_new, broker, tmp_path):
+    """One other setting differs, which shows that the comparison has happened."""
     program, topic = build(PREVIOUS) / "build/nixie", unique()
     subprocess.run([program, "cluster", "init", url(broker, topic), "--segment-bytes", "32M"], env=environment(), check=True)
     (tmp_path / "secret").write_text("s" * 64)
-    options = [f"--{name}={value}" for name, value in settings.items()]
-    options += ["--alerts-private", f"--sso-secret-file={tmp_path}/secret"] if "sso-proxy" in settings else []
-    with Server(tmp_path / "a", *flags(broker, topic, "a"), *options) as leader:
-        wait_until_leading(leader)
-        client = Client(leader, token=TOKEN)
-        with Released(program, tmp_path / "b", *flags(broker, topic, "b"), *options, "--sqs-region=elsewhere"):
-            different = wait_until(lambda: [name for node in client.get("/cluster").json["nodes"] for name in node["different_settings"]],
-                                   "the leader has compared the settings")
-    assert different == ["sqs-region"]
+    common = [f"--token={TOKEN}", *(["--alerts-private", f"--sso-secret-file={tmp_path}/secret"] if "sso-proxy" in old else [])]
+    nodes = [Server(tmp_path / "a", *flags(broker, topic, "a"), *common, *options(new), f"--{other}={OTHER_VALUES[other]}"),
+             Released(program, tmp_path / "b", *flags(broker, topic, "b"), *common, *options(old))]
+    assert find_differences(*nodes if leader_is_new else reversed(nodes)) == [other]
+
+
+@pytest.mark.parametrize("lines, expected", [(INIT_LINES, []), ({"default.objectives.triage_seconds": "2d"}, ["default.*"])])
+def test_a_line_with_its_built_in_value_is_no_difference(lines, expected, broker, tmp_path):
+    topic = unique()
+    subprocess.run([NIXIE, "cluster", "init", url(broker, topic), "--segment-bytes", "32M"], env=environment(), check=True)
+    nodes = [Server(tmp_path / name, *flags(broker, topic, name), f"--token={TOKEN}", *options(settings))
+             for name, settings in (("a", lines), ("b", {"sqs-region": "elsewhere"}))]
+    assert find_differences(*nodes) == ["sqs-region", *expected]
