@@ -63,12 +63,11 @@ def test_a_dump_omits_what_the_queue_inherits(site):
 
 
 def test_off_declines_an_objective_in_a_file_and_with_set(site):
-    reload(site.server, site.conf, "default.objectives.finish_seconds = 1h\ndefault.objectives.dead_share = 5%\n")
     site.file.write_text("queues:\n  jobs:\n    objectives:\n      dead_share: off\n")
     site.cli.ok("apply", site.file, "--yes")
-    assert site.cli.ok("queues", "jobs")[0]["objectives"]["inherited"] == ["finish_seconds"]
+    assert site.cli.ok("queues", "jobs")[0]["objectives"]["inherited"] == ["finish_seconds", "triage_seconds"]
     changed = site.cli.ok("queues", "jobs", "--set", "objectives.finish_seconds=off", "--set", "objectives.dead_share=null")[0]
-    assert changed["objectives"]["inherited"] == ["dead_share"]
+    assert changed["objectives"]["inherited"] == ["dead_share", "triage_seconds"]
 
 
 def test_the_details_of_a_queue_say_whether_it_is_protected(site):

@@ -92,7 +92,7 @@ def test_a_follower_does_not_hide_a_failing_upload(line, states, tmp_path):
 
 
 def test_the_command_sees_the_finished_copy_and_precedes_the_report(line, states, tmp_path):
-    line.client.queue("orders").enqueue("x")
+    line.client.queue("orders").enqueue("x", delay_seconds=24 * HOUR)
     assert states(3 * HOUR) == ["failing"]
     upload = f'cd / && cp -r "$BACKUP_DIR" {tmp_path}/uploaded'
     done = backup(line, tmp_path / "the copy", "--then", upload + " && exit 7")

@@ -43,8 +43,8 @@ def test_salvage_lists_a_message_whose_success_is_lost(tmp_path):
 
 
 def test_salvage_does_not_bring_back_a_revoked_token(tmp_path):
-    with small_server(tmp_path / "data") as server:
-        address = ("--server", f"{server.host}:{server.port}")
+    with Server(tmp_path / "data", *SMALL, "--token", "secret") as server:
+        address = ("--server", f"{server.host}:{server.port}", "--token", "secret")
         assert run("token", "create", "support", "--role", "read", *address).returncode == 0
         assert run("token", "revoke", "support", *address).returncode == 0
     assert "revoked" in salvage_without(server.data, RECORD_TOKEN_GONE)

@@ -47,8 +47,8 @@ def test_a_queue_lists_its_incidents_and_its_snooze(serve):
     assert heading.startswith(f"Incident {incident['id']} (dying), open since ")
     assert [" ".join(fact.split()) for fact in (facts[0], *facts[2:])] == [
         "summary 1 message has died (objective: 0%)", f"cause {cause}",
-        f"next step fix the error, which `nixie group {cause}` shows, and redrive the letters; acknowledge it with "
-        f"`nixie group {cause} --ack` to be paged only for a surge in the next day",
+        f"next step fix the error, which `nixie group {cause}` shows, and redrive the letters with `nixie redrive jobs group:{cause}`; "
+        f"acknowledge it with `nixie group {cause} --ack` to be paged only for a surge in the next day",
         "ends when its dead letters are discarded or successfully redriven"]
     assert "red" in facts[1] and "\x1b" not in text and "health.incidents" not in text and "are snoozed" not in text
 
@@ -86,26 +86,9 @@ def test_a_snooze_needs_a_duration_and_alerts(serve):
         nixie("snooze", *args, status=status)
 
 
-def test_the_doctor_reports_the_alert_on_a_work_queue_without_objectives(serve):
-    nixie = serve("--alerts-default", json.dumps([ALERT]))
-    for queue, policy, is_reported in [("default", {}, True), ("own", {"alerts": [ALERT]}, True), ("silent", {"alerts": []}, False),
-                                       ("chat", {"alerts": [{**ALERT, "kind": "unhealthy"}]}, False), ("delay", {"role": "delay"}, False),
-                                       ("letters", {"role": "dead_letters"}, False), ("hourly", {"objectives": {"dead_per_hour": 5}}, False)]:
-        put(nixie, queue, **policy)
-        assert ("D176" in findings(nixie, queue, 10 if is_reported else 0)) == is_reported, queue
-
-
-def test_default_objectives_satisfy_the_doctor(serve):
-    nixie = serve("--objectives-default", '{"success_seconds": 3600}')
-    put(nixie, "jobs", alerts=[ALERT])
-    assert "D176" not in findings(nixie, "jobs")
-    put(nixie, "jobs", alerts=[ALERT], objectives={})
-    assert "D176" in findings(nixie, "jobs", 10)
-
-
 def test_the_alert_covers_a_push_queue_only_with_finish_seconds(serve):
     nixie = serve("--push-allow", "127.0.0.1")
-    for objectives, is_reported in ({"dead_share": 0}, True), ({"finish_seconds": 600}, False):
+    for objectives, is_reported in ({"finish_seconds": "off"}, True), ({}, False):
         put(nixie, "hooks", push={"url": "http://127.0.0.1:1/"}, alerts=[ALERT], objectives=objectives)
         assert ("D71" in findings(nixie, "hooks")) == is_reported
 

@@ -12,18 +12,16 @@ NETWORK = 'ip link set lo up && ip address add 127.0.0.2/32 dev lo && exec "$@"'
 PROGRAM = """
 import sys
 import pika
-from lib.client import Client
 from lib.server import Server
 
-with Server(sys.argv[1], "--token", "secret", amqp="0.0.0.0:5672") as server:
+with Server(sys.argv[1], amqp="0.0.0.0:5672"):
     for host in "127.0.0.2", "127.0.1.1":
         pika.BlockingConnection(pika.ConnectionParameters(host)).close()
-    for finding in Client(server, token="secret").get("/doctor").json["findings"]:
-        print(finding["code"], finding["severity"])
+        print(host)
 """
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="a network namespace needs root")
-def test_guest_logs_in_at_any_loopback_address_and_the_doctor_reports_it(tmp_path):
+def test_guest_logs_in_at_any_loopback_address(tmp_path):
     printed = output("unshare", "--net", "sh", "-c", NETWORK, "sh", sys.executable, "-c", PROGRAM, tmp_path / "data", cwd=ROOT / "tests")
-    assert "D31 info" in printed.splitlines()
+    assert printed.split() == ["127.0.0.2", "127.0.1.1"]

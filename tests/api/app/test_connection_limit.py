@@ -63,7 +63,7 @@ def test_silent_connections_cannot_use_up_the_reserve(full):
 
 
 def test_metrics_still_need_their_token(start):
-    server = start("--connections-max", 1, "--token", "secret-secret-secret", "--trust-loopback", "off")
+    server = start("--connections-max", 1, "--token", "secret-secret-secret")
     with Raw(server) as first:
         assert first.send(request("GET", "/healthz")).reply().status == 200
         assert (status_of(server, "/healthz"), status_of(server, "/metrics")) == (200, 401)
