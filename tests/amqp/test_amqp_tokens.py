@@ -4,7 +4,7 @@ import re
 import pika
 import pytest
 
-from lib.access import ALLOWED, ROLES, grant, revoke
+from lib.access import ALLOWED, ROLES, SERVER_TOKEN, grant, revoke
 from lib.client import Client
 from lib.server import ROOT, Server
 
@@ -32,8 +32,8 @@ METHODS = {
 
 @pytest.fixture(scope="module")
 def admin(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("tokens") / "data", amqp="127.0.0.1:0") as server:
-        yield Client(server, now="2030-01-01 00:00:00")
+    with Server(tmp_path_factory.mktemp("tokens") / "data", "--token", SERVER_TOKEN, amqp="127.0.0.1:0") as server:
+        yield Client(server, now="2030-01-01 00:00:00", token=SERVER_TOKEN)
 
 
 def connect(client):

@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from lib.access import administrator
 from lib.client import Client, at
 from lib.on_call import DIE
 from lib.pager import Pager
@@ -333,8 +334,8 @@ def provoke_uids(client, queue):
             yield one(method, "/queues/{queue}/uids/{key}", key=uid)
 
 
-def provoke_tokens(client):
-    body = {"name": "described", "roles": ["read"]}
+def provoke_tokens(start):
+    client, body = administrator(start, now=at(0)), {"name": "described", "roles": ["read"]}
     for method, template, reply in [*(("post", "/tokens", client.post("/tokens", b)) for b in (body, body, {})),
                                     ("get", "/tokens", client.get("/tokens")),
                                     *(("delete", "/tokens/{key}", client.delete("/tokens/described")) for _ in range(2))]:
@@ -621,7 +622,7 @@ def test_every_status_it_names_really_happens(api, client, queue, start):
     happened = {}
     letters = client.queue(queue.name + "-letters")
     for (method, template, status), reply in itertools.chain(provoke(client, queue), provoke_letters(client, letters), provoke_topology(client, queue),
-                                                             provoke_backup(client, queue), provoke_tokens(client), provoke_topics(client, client.queue(queue.name + "-topics")),
+                                                             provoke_backup(client, queue), provoke_tokens(start), provoke_topics(client, client.queue(queue.name + "-topics")),
                                                              provoke_settings(client, client.queue(queue.name + "-settings")),
                                                              provoke_sources(client, client.queue(queue.name + "-sources")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),

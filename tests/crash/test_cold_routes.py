@@ -9,6 +9,7 @@ from json import dumps, loads
 import pika
 import pytest
 
+from lib.access import GUEST, SERVER_TOKEN
 from lib.client import encode
 from lib.cold import ColdServer, restart_cold
 from lib.observe import eventually
@@ -175,14 +176,14 @@ def prepare(cold, broker, endpoint):
     client.queue("scheduled").put(schedules=[{"name": "yearly", "cron": "@yearly"}])
     shared = fill(client, "shared")
     return {**shared, "group": shared["letters"][0]["death"]["group"], "discard": discard, "redrive": redrive, "record": EMPTY_RECORD,
-            "source": source.definition, "token": "any", "log_id": client.get("/backup").json["log_id"]}
+            "source": source.definition, "token": SERVER_TOKEN, "log_id": client.get("/backup").json["log_id"]}
 
 
 def send(server, values, request, body=None, min_bytes=0):
     """Returns the status and the body, except that of the endless event stream."""
     method, path = string.Template(request).substitute(values).split()
     text = re.sub(r'"#\$(\w+)"', lambda m: dumps(values[m[1]]), dumps(body))
-    headers = {"Content-Type": "application/json"}
+    headers = {"Content-Type": "application/json", "Authorization": f"Bearer {SERVER_TOKEN}"}
     if path.startswith("/api/"):
         headers["Authorization"] = "Basic " + base64.b64encode(b"guest:guest").decode()
     with contextlib.closing(http.client.HTTPConnection(server.host, server.port, timeout=60)) as connection:
@@ -205,6 +206,8 @@ def test_no_route_blocks(start, tmp_path, min_bytes):
         queues = [fill(cold.client, f"q{n}") if "$queue" in str(row) else {} for n, row in enumerate(REQUESTS)]
         eventually(lambda: cold.client.queue("orders").counts().get("not_returned") == 3, 60)
         retrying = sum(queue.get("retrying", 0) for queue in cold.client.get("/queues?limit=1000").json["queues"])
+        cold.server.flags += ["--token", SERVER_TOKEN, *GUEST]  # POST /tokens requires a server token
+        cold.client.token = SERVER_TOKEN
         restart_cold(cold)
         eventually(lambda: count_retrying(cold.client) == retrying > 0)
         cold.evict()

@@ -1,10 +1,11 @@
-// Fills an empty server (nixie serve --test-clock) with example data and saves every screen at both widths and in both themes.
-// usage: node tests/desk/screenshots.mjs SERVER_URL FOLDER
+// Fills an empty server with example data and saves every screen at both widths and in both themes.
+// usage: nixie serve --test-clock --token TOKEN, and then node tests/desk/screenshots.mjs SERVER_URL TOKEN FOLDER
 import { Api, Console, DESKTOP, PHONE, launch } from './browser.mjs';
 import { PAYMENT_TIMEOUT, createExample } from './example.mjs';
+import { signIn } from './settings_dialog.mjs';
 
-const [url, folder] = process.argv.slice(2);
-const api = new Api(url);
+const [url, token, folder] = process.argv.slice(2);
+const api = new Api(url, token);
 for (let minute = 0; minute < 60; minute++) {
   api.headers['X-Now'] = `2026-06-01 02:${String(minute).padStart(2, '0')}:00`;
   const arrivals = Math.round(300 + 60 * Math.sin(minute / 3));
@@ -16,6 +17,7 @@ for (let minute = 0; minute < 60; minute++) {
 const paths = await createExample(api);
 const browser = await launch();
 const ui = await Console.start(browser, url);
+await signIn(ui, token);
 for (const [index, path] of paths.entries()) {
   await ui.open(path);
   const isDialog = path.includes('do=');

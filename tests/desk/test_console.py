@@ -12,7 +12,7 @@ from lib.server import Server, run
 from lib.sqs_source import SqsSource
 
 
-@pytest.mark.parametrize("scenario", scenarios("dead_letters", "messages", "queues", "screens"))
+@pytest.mark.parametrize("scenario", scenarios("dead_letters", "messages", "queues"))
 def test_scenario(browser, serve, scenario):
     client = serve()
 
@@ -24,6 +24,11 @@ def test_scenario(browser, serve, scenario):
 
 @pytest.mark.parametrize("scenario", scenarios("access", "search"))
 def test_access(browser, serve, scenario):
+    browser.run(scenario, serve(token=SERVER_TOKEN))
+
+
+@pytest.mark.parametrize("scenario", scenarios("screens"))
+def test_every_screen(browser, serve, scenario):
     browser.run(scenario, serve(token=SERVER_TOKEN))
 
 

@@ -22,6 +22,11 @@ ALLOWED = {
 numbers = itertools.count()
 
 
+def administrator(start, *flags, now=None, **options):
+    """Starts a server with a server token, which the creation of named tokens requires, and returns a client that uses it."""
+    return Client(start("--token", SERVER_TOKEN, *flags, **options), now=now, token=SERVER_TOKEN)
+
+
 def grant(admin, *roles, **fields):
     """Creates a token and returns a client that uses it. The client's `name` is the token's."""
     reply = admin.post("/tokens", {"name": f"token-{next(numbers)}", "roles": roles, **fields})

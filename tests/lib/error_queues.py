@@ -4,7 +4,7 @@ import json
 import pika
 import pytest
 
-from lib.access import SERVER_TOKEN
+from lib.access import GUEST, SERVER_TOKEN
 from lib.client import Client
 from lib.jobs import Jobs
 from lib.observe import eventually
@@ -60,7 +60,7 @@ class Shop:
 
 @pytest.fixture
 def shop(tmp_path):
-    flags = "--token", SERVER_TOKEN, "--segment-bytes", "2M", "--payload-max", "900K"
+    flags = "--token", SERVER_TOKEN, *GUEST, "--segment-bytes", "2M", "--payload-max", "900K"
     with Server(tmp_path / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server:
         shop = Shop(server)
         yield shop

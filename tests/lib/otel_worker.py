@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 from lib import runbook
-from lib.access import SERVER_TOKEN
+from lib.access import GUEST, SERVER_TOKEN
 from lib.client import Client
 from lib.sdk import Worker
 from lib.server import ROOT, Server
@@ -30,7 +30,7 @@ def replace(text, old, new):
 @contextlib.contextmanager
 def server_with_token(folder):
     """Yields an administrator's client."""
-    server = Server(folder / "data", test_clock=False, amqp="127.0.0.1:0", env={"NIXIE_TOKEN": SERVER_TOKEN}).start()
+    server = Server(folder / "data", *GUEST, test_clock=False, amqp="127.0.0.1:0", env={"NIXIE_TOKEN": SERVER_TOKEN}).start()
     try:
         yield Client(server, token=SERVER_TOKEN)
     finally:

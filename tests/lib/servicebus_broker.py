@@ -20,8 +20,8 @@ numbers = itertools.count()
 class ServiceBusBroker:
     """Has a new queue `work`, whose dead-letter queue is `dlq`. Locks are short, so that lost completions show soon."""
 
-    def __init__(self, server):
-        self.server, self.url = server, f"servicebus://127.0.0.1:{server.amqp_port}"
+    def __init__(self, server, token=None):
+        self.server, self.token, self.url = server, token, f"servicebus://127.0.0.1:{server.amqp_port}"
         self.secrets = {"bus": f"Endpoint=sb://127.0.0.1/;SharedAccessKeyName=Root;SharedAccessKey={KEY}"}
         self.options = {"tls": "off", "connection-string": "bus"}
         self.with_settings = {"admin-url": f"http://127.0.0.1:{server.port}"}
@@ -30,14 +30,14 @@ class ServiceBusBroker:
 
     @contextlib.contextmanager
     def queue(self, name):
-        with contextlib.closing(Client(self.server, timeout=120)) as client:
+        with contextlib.closing(Client(self.server, timeout=120, token=self.token)) as client:
             yield client.queue(name.removesuffix(DEAD))
 
     def connect(self):
         return Connection(self.server, "Root", KEY)
 
     def declare(self, name, settings=None, **policy):
-        with contextlib.closing(Client(self.server, timeout=120)) as client:
+        with contextlib.closing(Client(self.server, timeout=120, token=self.token)) as client:
             create_queue(client, name, settings, **{"lease_seconds": 2, "max_deliveries": 200, **policy})
         return name
 

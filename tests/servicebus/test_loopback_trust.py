@@ -5,7 +5,7 @@ import http.client
 import pika
 import pytest
 
-from lib.access import SERVER_TOKEN, grant
+from lib.access import GUEST, SERVER_TOKEN, grant
 from lib.client import Client
 from lib.server import refused
 from lib.servicebus import Connection, Refused, create_queue
@@ -14,7 +14,6 @@ from lib.webhooks import reload
 
 SIDECAR = "127.0.0.6"
 TOKEN = "--token", SERVER_TOKEN
-DISTRUST = *TOKEN, "--trust-loopback", "off"
 
 
 def connect(port, user="guest", password="guest"):
@@ -39,16 +38,16 @@ def status(server, path, method="GET", headers=None, source="127.0.0.1"):
         return connection.getresponse().status
 
 
-@pytest.mark.parametrize("flags", [(), TOKEN])
-def test_a_sidecar_is_not_local(start, flags):
-    server = start(*flags, amqp="127.0.0.1:0")
+def test_a_sidecar_is_not_local(start):
+    server = start(amqp="127.0.0.1:0")
     assert admitting(server) == ["0-9-1", "1.0"]
     assert admitting(server, source=SIDECAR) == []
     assert status(server, "/$Resources/queues?api-version=2021-05", source=SIDECAR) == 401
 
 
-def test_without_trust_every_protocol_needs_a_credential(start):
-    server = start(*DISTRUST, "--insecure", "--servicebus-key", "Root:key", amqp="127.0.0.1:0")
+@pytest.mark.parametrize("flags", [(), ("--trust-loopback", "off")])
+def test_with_a_token_every_protocol_needs_a_credential(start, flags):
+    server = start(*TOKEN, *flags, "--insecure", "--servicebus-key", "Root:key", amqp="127.0.0.1:0")
     admin = Client(server, token=SERVER_TOKEN)
     create_queue(admin, "orders")
     assert admitting(server) == []
@@ -69,25 +68,26 @@ def test_the_setting_requires_a_token(tmp_path):
     assert code == 2 and "requires --token-file" in error
 
 
-def test_a_reload_ends_the_access_of_guest(start, tmp_path):
+def test_trust_cannot_be_turned_on(tmp_path):
+    code, _, error = refused(tmp_path / "data", *TOKEN, "--trust-loopback", "on")
+    assert code == 2 and "a token closes every protocol" in error and "amqp-user" in error
+
+
+def test_a_reload_that_adds_a_token_ends_the_access_of_guest(start, tmp_path):
     config = tmp_path / "nixie.conf"
     config.touch()
-    server = start(*TOKEN, "--config", config, amqp="127.0.0.1:0")
-    create_queue(Client(server, token=SERVER_TOKEN), "orders")
+    server = start("--config", config, amqp="127.0.0.1:0")
+    create_queue(Client(server), "orders")
     connection = connect(server.amqp_port)
     with Connection(server, "guest", "guest") as amqp1:
         amqp1.receiver("orders").close()
-        reload(server, config, "trust-loopback = off")
+        reload(server, config, f"token = {SERVER_TOKEN}")
         with pytest.raises(pika.exceptions.ConnectionClosedByBroker):
             connection.channel()
         with pytest.raises(Refused):
             amqp1.receiver("orders")
+    assert admitting(server) == []
 
 
-@pytest.mark.parametrize(("flags", "amqp", "expected"), [
-    (TOKEN, "127.0.0.1:0", ["info"]), (TOKEN, "off", []), ((), "127.0.0.1:0", []),
-    (DISTRUST, "127.0.0.1:0", []), ((*TOKEN, "--amqp-user", "ann:secret"), "127.0.0.1:0", []),
-])
-def test_the_doctor_reports_guest_beside_a_token(start, flags, amqp, expected):
-    findings = Client(start(*flags, amqp=amqp), token=SERVER_TOKEN).get("/doctor").json["findings"]
-    assert [f["severity"] for f in findings if f["code"] == "D31"] == expected
+def test_a_declared_guest_is_admitted_beside_a_token(start):
+    assert admitting(start(*TOKEN, *GUEST, amqp="127.0.0.1:0")) == ["0-9-1", "1.0"]

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from lib.access import SERVER_TOKEN, grant
 from lib.client import Client
 from lib.collector import Collector, numbered
 from lib.observe import eventually
@@ -69,7 +70,8 @@ def test_a_warning_and_a_pause(nixie):
 
 def test_a_token_sees_only_the_sources_of_its_queues(nixie):
     nixie.add()
+    nixie.server.flags += ["--token", SERVER_TOKEN]
+    admin = Client(nixie.server.restart(), token=SERVER_TOKEN)
     for queue in "orders", "other":
-        token = nixie.call("POST", "/tokens", {"name": queue, "roles": ["monitor"], "queues": [queue]})["token"]
-        with contextlib.closing(Client(nixie.server, token=token)) as client:
+        with contextlib.closing(grant(admin, "monitor", queues=[queue])) as client:
             assert (b"nixie_source_" in client.get("/metrics").body) == (queue == "orders")

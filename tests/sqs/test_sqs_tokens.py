@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from lib.access import ALLOWED, ROLES, grant, revoke
+from lib.access import ALLOWED, ROLES, SERVER_TOKEN, grant, revoke
 from lib.client import Client
 from lib.full_disk import eventually
 from lib.server import Server
@@ -25,9 +25,11 @@ REQUIRED = {
 
 @pytest.fixture(scope="module")
 def admin(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("tokens") / "data", "--sqs-key", "unused:secret", test_clock=False) as server:
-        Client(server).queue("own").put()
-        yield Client(server)
+    flags = "--token", SERVER_TOKEN, "--sqs-key", "unused:secret"
+    with Server(tmp_path_factory.mktemp("tokens") / "data", *flags, test_clock=False) as server:
+        client = Client(server, token=SERVER_TOKEN)
+        client.queue("own").put()
+        yield client
 
 
 def sqs(client, binding="json"):

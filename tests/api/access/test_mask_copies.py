@@ -4,7 +4,7 @@ import pprint
 
 import pytest
 
-from lib.access import grant
+from lib.access import administrator, grant
 from lib.client import Client, at
 from lib.masked_copies import HIDDEN, IBAN, MASK, PAYLOAD, check_that_a_fan_out_keeps_the_mask, die, redrive, redrive_out_of_a_masked_queue
 from lib.observe import eventually
@@ -80,7 +80,7 @@ def test_a_patched_copy_hides_the_error_headers_of_its_original(queue):
 
 
 def test_an_operator_can_replay_and_edit_a_message_with_a_copied_mask(start):
-    admin = Client(start(test_clock=False))
+    admin = administrator(start, test_clock=False)
     target, operator = admin.queue("target"), grant(admin, "operate").queue("target")
     target.put()
     admin.queue("source").put(mask=MASK, forward_to="target")
@@ -89,7 +89,7 @@ def test_an_operator_can_replay_and_edit_a_message_with_a_copied_mask(start):
     operator.replay(target.fail(target.claim(), permanent=True))
     operator.edit(target.fail(target.claim(), permanent=True), patch=[{"op": "set", "path": "payload.n", "value": 2}])
     admin.server.restart(kill=True)
-    shown = Client(admin.server).queue("target").all()
+    shown = Client(admin.server, token=admin.token).queue("target").all()
     assert len(shown) == 2 and IBAN not in json.dumps(shown)
 
 

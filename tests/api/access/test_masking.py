@@ -5,7 +5,7 @@ import json
 import pika
 import pytest
 
-from lib.access import grant
+from lib.access import administrator, grant
 from lib.client import Client
 from lib.routes import READS
 from lib.server import run
@@ -106,7 +106,7 @@ def test_an_edit_cannot_move_a_hidden_value(queue):
 
 @pytest.mark.parametrize("masked", ["q", "dlq"])
 def test_an_operator_cannot_send_a_letter_to_a_queue_without_the_mask(start, masked):
-    admin = Client(start(test_clock=False))
+    admin = administrator(start, test_clock=False)
     operator = grant(admin, "operate")
     for name in ("plain", "safe", "dlq"):
         admin.queue(name).put(mask=MASK if name in ("safe", masked) else None)

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from lib.access import grant
+from lib.access import administrator, grant
 from lib.client import Client
 from lib.events import read_events
 from lib.observe import eventually
@@ -67,7 +67,7 @@ def test_a_new_mask_of_a_dead_letter_queue_covers_titles_and_splits(start):
 
 
 def test_a_monitor_sees_titles_without_values(start):
-    admin = Client(start(test_clock=False))
+    admin = administrator(start, test_clock=False)
     monitor, reader = grant(admin, "monitor"), grant(admin, "read")
     key = die(admin.queue("q"), error="card 4111 of 'Jane Roe' was declined")["death"]["group"]
     assert reader.group(key)["title"] == "Invalid: card 4111 of 'Jane Roe' was declined"
@@ -82,7 +82,7 @@ def test_a_monitor_sees_titles_without_values(start):
 
 
 def test_the_events_of_a_monitor_have_titles_without_values(start):
-    admin = Client(start("--alerts-private", "--outbound", "off", test_clock=False))
+    admin = administrator(start, "--alerts-private", "--outbound", "off", test_clock=False)
     with contextlib.ExitStack() as stack:
         streams = []
         for role in ("read", "monitor"):
@@ -98,7 +98,7 @@ def test_the_events_of_a_monitor_have_titles_without_values(start):
 
 
 def test_the_filter_of_a_job_on_a_shared_queue_is_hidden_from_its_sources(start):
-    admin = Client(start(test_clock=False))
+    admin = administrator(start, test_clock=False)
     admin.queue("shared").put()
     for team in ("a", "b"):
         admin.queue(team).put(dead_target={"queue": "shared"})
@@ -112,7 +112,7 @@ def test_the_filter_of_a_job_on_a_shared_queue_is_hidden_from_its_sources(start)
 
 
 def test_a_snooze_is_audited(start):
-    admin = Client(start("--alerts-private", "--outbound", "off", test_clock=False))
+    admin = administrator(start, "--alerts-private", "--outbound", "off", test_clock=False)
     admin.queue("q").put(alerts=[ALERT])
     operator = grant(admin, "operate")
     for seconds in (60, 0):

@@ -4,7 +4,7 @@ import json
 import pika
 import pytest
 
-from lib.access import ROLES, grant
+from lib.access import ROLES, SERVER_TOKEN, grant
 from lib.client import Client
 from lib.server import Server, run
 from lib.sqs import Failure, Raw
@@ -12,8 +12,8 @@ from lib.sqs import Failure, Raw
 
 @pytest.fixture
 def admin(tmp_path):
-    with Server(tmp_path / "data", "--alerts-private", amqp="127.0.0.1:0", test_clock=False) as server:
-        yield grant(Client(server), "admin")
+    with Server(tmp_path / "data", "--token", SERVER_TOKEN, "--alerts-private", amqp="127.0.0.1:0", test_clock=False) as server:
+        yield grant(Client(server, token=SERVER_TOKEN), "admin")
 
 
 def cli(client, *args):

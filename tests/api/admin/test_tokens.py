@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from lib.access import SERVER_TOKEN, grant, revoke
+from lib.access import SERVER_TOKEN, administrator, grant, revoke
 from lib.client import Client
 from lib.full_disk import Backlog, eventually
 from lib.server import NIXIE, environment, run
@@ -65,9 +65,32 @@ def test_the_command(admin):
     ("name", ""), ("name", "a b"), ("name", ".."), ("name", "a" * 65), ("roles", []), ("roles", ["root"]), ("roles", "read"),
     ("queues", []), ("queues", None), ("queues", [""]), ("queues", ["a\0*"]), ("queues", [1]), ("queues", ["a" * 1024]),
     ("queue", "a"), ("expires_seconds", 0)])
-def test_invalid_fields(client, field, value):
-    reply = client.post("/tokens", {"name": "a", "roles": ["read"], field: value})
+def test_invalid_fields(admin, field, value):
+    reply = admin.post("/tokens", {"name": "a", "roles": ["read"], field: value})
     assert reply.status == 422 and reply.error()[0] == field
+
+
+def test_a_server_without_a_server_token_creates_no_token(client):
+    reply = client.post("/tokens", {"name": "a", "roles": ["read"]})
+    assert (reply.status, reply.json["title"]) == (409, "no server token")
+    assert client.get("/tokens").json["tokens"] == []
+
+
+def test_the_command_saves_nothing_without_a_server_token(server, tmp_path):
+    done = run("token", "create", "shop", "--role", "read", "--save", tmp_path / "shop", "--server", f"{server.host}:{server.port}")
+    assert done.returncode != 0 and "no server token" in done.stderr
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_stored_token_works_after_the_server_token_is_removed(admin):
+    reader, server = grant(admin, "read"), admin.server
+    server.flags = []
+    server.restart()
+    reader, anonymous = Client(server, token=reader.token), Client(server)
+    assert [client.get(path).status for client in (reader, anonymous) for path in ("/queues", "/tokens")] == [200, 403, 200, 200]
+    (stored,) = anonymous.get("/tokens").json["tokens"]
+    assert anonymous.delete(f"/tokens/{stored['name']}").status == 204
+    assert status(server, reader) == 401
 
 
 def test_the_whole_secret_is_checked_and_never_stored(admin):
@@ -138,9 +161,12 @@ def test_a_worker_rereads_its_token_file(admin, token_file, tmp_path):
 
 
 def test_revocation_on_a_full_disk_survives_compaction_and_a_crash(start):
-    server = start("--segment-bytes", "1M", "--data-max-bytes", "6M", "--payload-max", "64K", test_clock=False)
+    limits = ["--segment-bytes", "1M", "--data-max-bytes", "6M", "--payload-max", "64K"]
+    admin = administrator(start, *limits, test_clock=False)
+    server, kept, revoked = admin.server, grant(admin, "read"), grant(admin, "read")
+    server.flags = limits  # the backlog's client has no token
+    server.restart()
     admin, backlog = Client(server), Backlog(server)
-    kept, revoked = grant(admin, "read"), grant(admin, "read")
     first_segment = admin.get("/backup").json["first_segment"]
     backlog.fill(size=4000, batch=20)
     revoke(admin, revoked)

@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from lib.access import grant
+from lib.access import SERVER_TOKEN, grant
 from lib.guards import World, claim_ids, ids
 from lib.jobs import Jobs
 from lib.server import run
@@ -246,6 +246,10 @@ def test_group_by(world, make, field):
 
 def test_a_token_for_the_source_reaches_only_its_own_letters(world, make):
     dead, other = kill(make()), kill(make("mails"))
+    world.server.flags += ["--token", SERVER_TOKEN]
+    world.client.token = SERVER_TOKEN
+    world.client.close()
+    world.server.restart()
     operator = grant(world.client, "operate", queues=["orders"])
     assert ids(operator.letters()) == [dead] and [g["queue"] for g in operator.groups()] == ["orders"]
     assert [operator.get(f"/messages/{number}").status for number in (dead, other)] == [200, 404]

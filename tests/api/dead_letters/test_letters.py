@@ -4,7 +4,7 @@ import urllib.parse
 
 import pytest
 
-from lib.client import STORY, T0, at, without_exact
+from lib.client import STORY, T0, at, without_exact, without_recent_figures
 
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 TRACEPARENT = f"00-{TRACE}-00f067aa0ba902b7-01"
@@ -384,7 +384,8 @@ def test_letters_survive_a_restart(start):
     queue.replay(ids[5])
 
     def state():
-        return queue.letters(attempts="yes", exact="yes"), queue.info(), queue.groups(all="yes"), client.audit(), queue.list()
+        info = without_recent_figures(queue.info())
+        return queue.letters(attempts="yes", exact="yes"), info, queue.groups(all="yes"), client.audit(), queue.list()
 
     before = state()
     client.close()

@@ -11,7 +11,7 @@ import pika
 import pytest
 
 from lib import otlp, sqs
-from lib.access import ROLES, SERVER_TOKEN, grant
+from lib.access import GUEST, ROLES, SERVER_TOKEN, grant
 from lib.client import T0, Client, at
 from lib.observe import eventually, metric
 from lib.otlp import attributes, logs, traces
@@ -93,7 +93,7 @@ class Letter:
 
 @pytest.fixture(scope="module")
 def admin(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("otlp") / "data", "--token", SERVER_TOKEN, amqp="127.0.0.1:0") as server:
+    with Server(tmp_path_factory.mktemp("otlp") / "data", "--token", SERVER_TOKEN, *GUEST, amqp="127.0.0.1:0") as server:
         client = Client(server, now=T0, token=SERVER_TOKEN)
         client.get("/queues")
         client.now = None  # the test clock stands still until a test moves it

@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import axe from 'axe-core';
 import { Console, DESKTOP, PHONE, eventually } from '../browser.mjs';
 import { createExample } from '../example.mjs';
+import { signIn } from '../settings_dialog.mjs';
 
-export async function accessibleOnDesktopAndPhone(ui, api) {
+export async function accessibleOnDesktopAndPhone(ui, api, { token }) {
   const paths = await createExample(api);
+  await signIn(ui, token);
   await ui.open('help');
   await ui.page.evaluate(axe.source);
   for (const [viewport, colorScheme, runOnly] of [
@@ -31,7 +33,7 @@ export async function accessibleOnDesktopAndPhone(ui, api) {
   }
 }
 
-export async function openScreensMatchAFreshLoad(ui, api) {
+export async function openScreensMatchAFreshLoad(ui, api, { token }) {
   const { ids, cause } = await api.deadLetters('orders', 3);
   await api.deadLetters('mails', 2);
   const job = await api.post('/redrives', { queue: 'mails', all: true });
@@ -67,6 +69,7 @@ export async function openScreensMatchAFreshLoad(ui, api) {
     });
   const fresh = new Console(await ui.page.context().newPage(), ui.url);
   await ui.page.clock.install();
+  await signIn(ui, token);
   for (const [path, change] of Object.entries(changes)) {
     await ui.open(path);
     const before = await snapshot(ui);

@@ -6,11 +6,12 @@ import time
 
 import pytest
 
+from lib.access import SERVER_TOKEN
 from lib.client import Client
 from lib.credentials import environment
 from lib.observe import eventually
 from lib.server import Server
-from lib.servicebus_broker import FLAGS, Relay, ServiceBusCollector
+from lib.servicebus_broker import FLAGS, Relay, ServiceBusBroker, ServiceBusCollector
 from lib.token_servers import CLIENT_SECRET, AzureServer, assert_not_revealed, rewrite
 
 AMBIENT = ("--ambient-credentials", "azure", "--ambient-credentials-hosts", "127.0.0.1")
@@ -19,14 +20,20 @@ numbers = itertools.count()
 
 @pytest.fixture(scope="module")
 def namespace(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("namespace") / "data", *FLAGS, test_clock=False, amqp="127.0.0.1:0") as server:
+    flags = "--token", SERVER_TOKEN, *FLAGS
+    with Server(tmp_path_factory.mktemp("namespace") / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server:
         yield server
+
+
+@pytest.fixture
+def broker(namespace):
+    return ServiceBusBroker(namespace, SERVER_TOKEN)
 
 
 @pytest.fixture
 def azure(namespace):
     def mint():
-        with contextlib.closing(Client(namespace, timeout=120)) as client:
+        with contextlib.closing(Client(namespace, timeout=120, token=SERVER_TOKEN)) as client:
             return client.post("/tokens", {"name": f"entra-{next(numbers)}", "roles": ["admin"]}).json["token"]
     with AzureServer() as server:
         server.mint = mint

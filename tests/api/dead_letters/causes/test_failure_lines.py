@@ -2,7 +2,7 @@
 import json
 from typing import Any
 
-from lib.access import grant
+from lib.access import administrator, grant
 from lib.client import Client, Queue, at
 
 
@@ -85,7 +85,7 @@ def test_a_later_mask_hides_a_value_in_a_frame(client: Client, queue: Queue) -> 
 
 
 def test_only_those_who_may_read_the_letters_get_their_lines(start: Any) -> None:
-    admin = grant(Client(start(), now=at(0)), "admin")
+    admin = administrator(start, now=at(0))
     queue = admin.queue("q")
     fail(queue, [trace(1)])
     admin.queue("dlq").put()

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from lib.access import grant
+from lib.access import administrator, grant
 from lib.client import T0, Client, Queue, at
 
 MINUTE, HOUR = 60, 3600
@@ -100,8 +100,8 @@ def test_the_comparison_with_successes_is_separate(queue: Queue) -> None:
     assert queue.client.get(path, headers={"Nixie-Baseline": "x"}).status == 422
 
 
-def test_masks_apply_and_the_dead_letter_queue_gives_access(client: Client) -> None:
-    admin = grant(client, "admin")
+def test_masks_apply_and_the_dead_letter_queue_gives_access(start: Any) -> None:
+    admin = administrator(start, now=T0)
     admin.queue("dlq").put()
     queue = admin.queue("q")
     queue.put(dead_target={"queue": "dlq"})
