@@ -63,7 +63,7 @@ def dead_letter(admin, source, target, batches=1):
     return [m["ReceiptHandle"] for m in messages]
 
 
-def prepare(server, admin, queue, members):
+def prepare(server, admin, queue, members, token=None):
     """Sets up a queue on which every operation can succeed, and substitutes its values in the members."""
     dead_letter(admin, f"{queue}-source", queue)
     admin("TagQueue", QueueUrl=queue, Tags={"old": "1"})
@@ -71,7 +71,7 @@ def prepare(server, admin, queue, members):
     (message,) = admin("ReceiveMessage", QueueUrl=queue, VisibilityTimeout=3600)["Messages"]
     values = {"QUEUE": queue, "ARN": arn(queue), "RECEIPT": message["ReceiptHandle"]}
     if "TaskHandle" in members:  # a full destination keeps the task running
-        full = Client(server).queue(f"{queue}-full")
+        full = Client(server, token=token).queue(f"{queue}-full")
         full.put(max_messages=1)
         full.enqueue("a")
         values["TASK"] = admin("StartMessageMoveTask", SourceArn=arn(queue), DestinationArn=arn(f"{queue}-full"))["TaskHandle"]

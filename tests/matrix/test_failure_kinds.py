@@ -240,12 +240,18 @@ def test_silence_is_no_recovery_from_failures_without_letters(node):
     assert traffic.run(60, succeed, orders=50)["state"] == "healthy"
 
 
-def test_letters_without_an_origin_raise_alerts_that_end_with_them(node):
+@pytest.mark.parametrize("has_objective", [True, False])
+def test_letters_without_an_origin_raise_alerts_that_end_with_them(node, has_objective):
     with Endpoint(status=200) as endpoint:
         alerts = [{"kind": "rate", "per_minute": 5, "url": endpoint.url}, {"kind": "unhealthy", "url": endpoint.url}]
-        node.call("PATCH", "/queues/failed", {"alerts": alerts})
+        node.call("PATCH", "/queues/failed", {"alerts": alerts} | ({} if has_objective else {"objectives": {"dead_share": "off"}}))
         traffic = Traffic(node)
         consume(Amqp, copy_to("failed", "order {}", ERROR), traffic)
         for seconds in 900, 60, 60:
             traffic.wait(seconds)
+        if has_objective:  # its incident lasts until the letters are resolved
+            assert [alert.get("state", alert["kind"]) for alert in traffic.alerts()] == ["rate", "failing"]
+            node.call("POST", "/discards", {"queue": "failed", "all": True, "why": "test"})
+            for seconds in 60, 60, 60:
+                traffic.wait(seconds)
         assert [alert.get("state", alert["kind"]) for alert in traffic.alerts()] == ["rate", "failing", "healthy"]

@@ -61,7 +61,7 @@ def test_a_missing_worker_is_still_critical(node):
     node.adapter(Http).send("orders", "order")
     node.advance(HOUR)
     status, problems = diagnose(node.server)
-    assert (status, [code for code, _, _ in problems]) == (11, ["D06"])
+    assert (status, [code for code, _, _ in problems]) == (11, ["D06", "D132"])
 
 
 @pytest.mark.parametrize("extends", [True, False])
@@ -90,6 +90,7 @@ def test_pika(node):
         process(amqp, queue)
     for body in "dropped", "expired":
         amqp.send("latest", body)
+    node.advance(61)  # a longer jump of the clock would date the expiry hours after the first drop
     check_healthy(node)
 
 

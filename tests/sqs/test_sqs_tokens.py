@@ -41,7 +41,7 @@ def test_an_operation_admits_exactly_its_roles(admin, name, operation):
     (access,) = (access for access, pattern in REQUIRED.items() if re.fullmatch(pattern, operation))
     owner, stranger = sqs(grant(admin, "admin")), sqs(grant(admin, "admin", queues=["own"]))
     for role in [*ROLES, "report"]:
-        members = prepare(admin.server, owner, f"{name}-{role}", OPERATIONS[operation][1])
+        members = prepare(admin.server, owner, f"{name}-{role}", OPERATIONS[operation][1], admin.token)
         client = sqs(grant(admin, role, queues=["own", f"{name}-*"]))
         if members:
             assert_denied(stranger, operation, **members)
