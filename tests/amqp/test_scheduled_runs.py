@@ -38,6 +38,7 @@ def test_a_republished_retry_is_failing(site):
 def test_a_parked_run_is_dead_until_its_redrive_succeeds(site, has_equal_run):
     site.client.queue("errors").put(error_queue=True)
     if has_equal_run:
+        site.change(objectives={"finish_seconds": "off"})  # the held run would be late
         site.wait(HOUR)
         site.channel.basic_get("jobs")
     site.wait(HOUR)

@@ -8,7 +8,7 @@ from lib.access import SERVER_TOKEN
 from lib.atom import Atom, sql_filter
 from lib.client import Client
 from lib.kafka_client import unique
-from lib.server import Server, run
+from lib.server import WITHOUT_OBJECTIVES, Server, run
 from lib.sqs_source import SqsSource
 
 
@@ -34,7 +34,8 @@ def test_every_screen(browser, serve, scenario):
 
 @pytest.mark.parametrize("scenario", scenarios("clock"))
 def test_as_time_passes(browser, serve, scenario):
-    client = serve(test_clock=True)
+    flags = WITHOUT_OBJECTIVES if scenario == "clock.oldFailuresStayVisible" else ()  # it shows problems that are no incidents
+    client = serve(*flags, test_clock=True)
     browser.run(scenario, client, setClock=lambda time: client.get("/queues", now=time).status)
 
 

@@ -2,11 +2,19 @@
 import pytest
 
 from desk.conftest import scenarios
+from lib.server import WITHOUT_OBJECTIVES
+
+# These show a queue that lacks an objective.
+NO_DEFAULT_OBJECTIVES = {
+    "health.theWorstQueueComesFirst", "health.theReasonIsAtTheTop", "objectives.figuresAreBesideTheObjectives",
+    "objectives.theAlertsDialogEditsThem", "incidents.aVerdictWithoutACauseJoinsItsIncident", "incidents.theFormProposesObjectiveForAPager",
+    "incidents.anErrorQueueShowsCounts"}
 
 
 @pytest.mark.parametrize("scenario", scenarios("health", "objectives", "incidents", "schedules", "ambiguous"))
 def test_scenario(browser, serve, scenario):
-    client = serve("--alerts-private", "--outbound", "off", test_clock=True)
+    flags = WITHOUT_OBJECTIVES if scenario in NO_DEFAULT_OBJECTIVES else ()
+    client = serve("--alerts-private", "--outbound", "off", *flags, test_clock=True)
     browser.run(scenario, client, setClock=lambda time: client.get("/queues", now=time).status)
 
 
