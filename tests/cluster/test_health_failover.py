@@ -4,11 +4,12 @@ import json
 from lib.client import Client
 from lib.source_client import wait_for
 from lib.traffic import pager
+from lib.server import WITHOUT_OBJECTIVES
 from lib.webhooks import Endpoint
 
 
 def test_the_verdict_survives_a_failover(new_cluster):
-    cluster = new_cluster("--alerts-private")
+    cluster = new_cluster("--alerts-private", *WITHOUT_OBJECTIVES)  # an incident would open at the next full minute
     cluster.init()
     cluster.start()
     with Endpoint(status=202) as endpoint:

@@ -504,7 +504,8 @@ def partial_outage(drill):
 
 def second_outage(drill):
     """An outage ends, and another begins five minutes later, with and without `protect`. Each warns once within two minutes, and its
-    recovery is reported."""
+    recovery is reported. The queue has `dead_share` off, or the first incident would last while its dead letters remain."""
+    drill.configure(objectives={"dead_share": "off"})
     ledger = drill.ledger
 
     def stage(number):
