@@ -3,6 +3,7 @@ import re
 
 import pytest
 
+from lib.access import administrator
 from lib.routes import operations, resolve
 
 NOBODY = "no_such_member"
@@ -108,8 +109,8 @@ def test_parameters(client, where):
             check(api, described, lambda members: client.call(method.upper(), where(template) + "?" + "&".join(f"{m}=%20" for m in members), **body))
 
 
-def test_members(client, where):
-    api = client.get("/openapi.json").json
+def test_members(client, where, start):
+    api, admin = client.get("/openapi.json").json, administrator(start, now=client.now)
     for method, template, op in operations(api):
         if "requestBody" not in op or template in FOREIGN:
             continue
@@ -117,5 +118,6 @@ def test_members(client, where):
             op = api["paths"][template]["put"]
         found = list(objects(api, op["requestBody"]["content"]["application/json"]["schema"]))
         assert found, (method, template)
+        call = admin.call if template == "/tokens" else client.call
         for described, fixed, wrap in found:
-            check(api, described, lambda members: client.call(method.upper(), where(template), wrap({**dict.fromkeys(members, "?"), **fixed})))
+            check(api, described, lambda members: call(method.upper(), where(template), wrap({**dict.fromkeys(members, "?"), **fixed})))
