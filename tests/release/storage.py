@@ -113,7 +113,9 @@ NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version",
 
 
 def reworded(old, where):
-    """A late incident now ends with its own messages, and the sentence about its end says so."""
+    """A late incident ends with its own messages, and the sentence about its end says so. The URL of a stored alert is not shown."""
+    if where.startswith("./queues/nixie.alerts/") and where.endswith(".headers.url"):
+        return "[masked]"
     return old.replace("no message has been due", "none of its messages has been due") if where.endswith(".ends_when") else old
 
 

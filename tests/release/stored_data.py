@@ -10,6 +10,7 @@
 import pytest
 
 from lib.client import at, encode
+from lib.server import WITHOUT_OBJECTIVES
 from lib.source_client import SourceClient
 from lib.sqs import Raw
 
@@ -34,8 +35,9 @@ def starts(commits):
     return pytest.mark.parametrize(("commit", "start_from"), cases, ids=[f"{VERSIONS[commit]}-{start}" for commit, start in cases])
 
 
-def opened(data, start_from="log", *flags, now=NOW):
-    """Returns today's server as a context manager. A compaction happens at the time `now`."""
+def opened(data, start_from="log", *flags, now=NOW, defaults=WITHOUT_OBJECTIVES):
+    """Returns today's server as a context manager. A compaction happens at the time `now`. The releases had no built-in objectives."""
+    flags = *defaults, *flags
     if start_from == "compacted log":
         compact(data, now, *flags)
     return checked_server(data, start_from == "checkpoint", *OFFLINE, *flags, amqp="127.0.0.1:0")

@@ -6,7 +6,7 @@ from lib.clocked_cluster import ClockedCluster
 from lib.cluster import wait_until
 from lib.kafka_admin import Topic
 from lib.kafka_client import KafkaClient
-from lib.server import Server, run
+from lib.server import WITHOUT_OBJECTIVES, Server, run
 
 from . import protocol_data
 from .archives import unpack
@@ -25,7 +25,8 @@ def test_topic_and_node_directory(commit, kind, broker, tmp_path):
     expected = protocol_data.expected_today(commit, answers["state"]) if kind == "trimmed" else answers["state"]
 
     def check(topic, node, data, then=lambda server: None):
-        with Server(data, *flags(broker, topic, node), "--payload-max", "64K", "--outbound", "off", amqp="127.0.0.1:0") as server:
+        with Server(data, *flags(broker, topic, node), "--payload-max", "64K", "--outbound", "off", *WITHOUT_OBJECTIVES,
+                    amqp="127.0.0.1:0") as server:
             wait_until_leading(server)
             assert "\n".join(differences(expected, state(commit, server, kind, answers["project"]))) == ""
             then(server)

@@ -1,4 +1,6 @@
 """The committed data of each release opens in full. These tests need neither a released program nor the Git history."""
+import re
+
 import pytest
 
 from lib.access import SERVER_TOKEN
@@ -45,6 +47,14 @@ def test_data_directory(commit, start_from, answers, tmp_path):
             assert held["last_error"] != ERROR["error"]
             client.ask("POST", f"/queues/reports.dead/messages/{held['id']}/release", {})
             eventually(lambda: client.ask("GET", f"/messages/{held['id']}")["last_error"] == ERROR["error"])
+
+
+@pytest.mark.parametrize("commit", RELEASES)
+def test_the_built_in_objectives_change_only_the_verdicts(commit, answers, tmp_path):
+    with opened(tmp_path / "data", defaults=()) as server:
+        found = differences(protocol_data.expected_today(commit, answers["queues"]), queue_answers(commit, server, answers["project"]))
+        assert [line for line in found if not re.match(r"\.queues\.[^:]*\.(objectives|health)\.", line)] == []
+        assert Plain(server, now=NOW).ask("GET", "/queues/jobs")["objectives"]["triage_seconds"] == 86400
 
 
 @pytest.mark.parametrize("commit", SINCE_0_2)
