@@ -1,18 +1,22 @@
 #include "diagnosis/fingerprint/safe_title.h"
 
+#include "base/ascii.h"
 #include "diagnosis/fingerprint/title.h"
+#include "diagnosis/fingerprint/vocabulary.h"
 #include "model/content/error_mask.h"
+#include "model/metadata/metadata.h"
 #include "model/schedule/definition.h"
 
 #define HIDDEN "*"
 
-enum { LINE_PREFIX_BYTES = 60 };
+enum { LINE_PREFIX_BYTES = 60, PROSE_BYTES_MIN = 256 };
 
 struct values {
     const struct failure_facts *facts;
     struct span handler; /* its name alone */
     struct redactor hidden;
     struct buf short_values; /* those that a redactor ignores, each after its length */
+    struct buf parts;        /* the words of the other values, separated by spaces */
 };
 
 /* -- the values of JSON ------------------------------------------------------------------------ */
@@ -29,6 +33,27 @@ static bool is_the_error(const struct values *v, struct span value) {
            span_equal(value, v->facts->error_class);
 }
 
+static size_t word_bytes(struct span text, size_t at) {
+    size_t n = 0;
+    while (at + n < text.n && title_is_word_byte(text.p[at + n]))
+        n++;
+    return n;
+}
+
+/* An error may quote a surname, or the token of "Bearer TOKEN". A long text has most ordinary words, so those do not count there. */
+static void add_parts(struct values *v, struct span text) {
+    for (size_t at = 0, n; at < text.n; at += n + 1) {
+        n = word_bytes(text, at);
+        bool counts = text.n < PROSE_BYTES_MIN;
+        for (size_t i = 0; !counts && i < n; i++)
+            counts = !is_lower(text.p[at + i]);
+        if (counts && n >= REDACT_BYTES_MIN) {
+            buf_add(&v->parts, text.p + at, n);
+            buf_add_byte(&v->parts, ' ');
+        }
+    }
+}
+
 static void add_scalar(struct values *v, const struct json *value) {
     struct buf text = {.max = SIZE_MAX};
     if (json_is(value, JSON_STRING))
@@ -39,16 +64,20 @@ static void add_scalar(struct values *v, const struct json *value) {
         buf_add_byte(&v->short_values, (uint8_t)text.n);
         buf_add_span(&v->short_values, buf_span(&text));
     }
+    add_parts(v, buf_span(&text));
     mask_note_value(&v->hidden, value);
     buf_release(&text);
 }
 
 /* `may_be_error`: the value is in a place where frameworks record a failure. */
 static void add_values(struct values *v, const struct json *value, bool may_be_error) {
-    for (size_t i = 0; i < json_count(value); i++)
-        add_values(v, json_item(value, i),
-                   may_be_error || (json_is(value, JSON_OBJECT) &&
-                                    error_mask_names_error(json_name_at(value, i))));
+    for (size_t i = 0; i < json_count(value); i++) {
+        const struct span name =
+            json_is(value, JSON_OBJECT) ? json_name_at(value, i) : span_str("");
+        if (memchr(name.p, ' ', name.n) != NULL) /* the key of a map, rather than a field */
+            add_parts(v, name);
+        add_values(v, json_item(value, i), may_be_error || error_mask_names_error(name));
+    }
     const struct span text = json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
     struct json *embedded = text.n > 0 ? json_parse_container(text) : NULL;
     const bool is_shown =
@@ -68,6 +97,9 @@ static void add_headers(struct values *v, const struct failed_message *m) {
             add_values(v, json_member_at(headers, i),
                        error_mask_hides_header(m->mapped, headers, i));
     }
+    const struct metadata standard = metadata_unpack(m->envelope);
+    redactor_add(&v->hidden, standard.properties[STANDARD_MESSAGE_ID]);
+    redactor_add(&v->hidden, standard.properties[STANDARD_CORRELATION_ID]);
     redactor_add(&v->hidden, m->key);
 }
 
@@ -89,8 +121,7 @@ static void overwrite_words_of(struct span payload, struct buf *text) {
         if (payload.p[i] != 0) /* as in UTF-16 */
             buf_add_byte(&bytes, payload.p[i]);
     for (size_t at = 0, n; at < text->n && bytes.n > 0; at += n + 1) {
-        for (n = 0; at + n < text->n && title_is_word_byte(text->p[at + n]);)
-            n++;
+        n = word_bytes(buf_span(text), at);
         const struct span word = span_of(text->p + at, n);
         if (n >= part_bytes_min ? memmem(bytes.p, bytes.n, word.p, n) != NULL
                                 : title_find_word(buf_span(&bytes), word).n > 0)
@@ -99,12 +130,22 @@ static void overwrite_words_of(struct span payload, struct buf *text) {
     buf_release(&bytes);
 }
 
+static void overwrite_parts(struct span parts, struct buf *text) {
+    for (size_t at = 0, n; at < text->n; at += n + 1) {
+        n = word_bytes(buf_span(text), at);
+        const struct span word = span_of(text->p + at, n);
+        if (title_find_word(parts, word).n > 0 && !text_describes_failure(word))
+            memset(text->p + at, ' ', n);
+    }
+}
+
 static struct span hide_values(struct values *v, const struct layer *content, struct span text,
                                struct buf *out) {
     if (!redactor_replace(&v->hidden, text, HIDDEN, out))
         buf_add_span(out, text);
     for (size_t at = 0; at < v->short_values.n; at += 1U + v->short_values.p[at])
         overwrite_word(span_of(v->short_values.p + at + 1, v->short_values.p[at]), out);
+    overwrite_parts(buf_span(&v->parts), out);
     if (content->root == NULL)
         overwrite_words_of(content->text, out);
     return buf_span(out);
@@ -123,14 +164,18 @@ void safe_title_write(const struct failed_message *m, const struct failure_facts
                       const struct failure_cause *cause, struct buf *out) {
     const struct layers *layers = reader_content(m->reader);
     const struct layer *content = content_last(layers);
-    struct values v = {
-        .facts = facts, .handler = handler_name(cause->handler), .short_values.max = SIZE_MAX};
+    struct values v = {.facts = facts,
+                       .handler = handler_name(cause->handler),
+                       .short_values.max = SIZE_MAX,
+                       .parts.max = SIZE_MAX};
     struct buf message = {.max = SIZE_MAX}, fallback = {.max = SIZE_MAX};
     struct failure_cause safe = {
         .type = cause->type, .is_summary = cause->is_summary, .host = cause->host};
     if (layers->error == NULL && (content->text.p != NULL || content->text.n == 0)) {
         for (size_t i = 0; i < layers->count; i++)
             add_values(&v, layers->layers[i].root, m->mapped->has_errors_in_payload);
+        if (content->root == NULL)
+            mask_note_form(&v.hidden, content->text);
         add_headers(&v, m);
         safe.message = hide_values(&v, content, cause->message, &message);
         safe.fallback_title = hide_values(&v, content, cause->fallback_title, &fallback);
@@ -140,6 +185,7 @@ void safe_title_write(const struct failed_message *m, const struct failure_facts
     cause_title_add_host(&safe, out);
     buf_release(&fallback);
     buf_release(&message);
+    buf_release(&v.parts);
     buf_release(&v.short_values);
     redactor_release(&v.hidden);
 }

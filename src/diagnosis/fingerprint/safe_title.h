@@ -6,7 +6,7 @@
 
 struct failed_message {
     struct message_reader *reader; /* opened without a mask */
-    struct span key;
+    struct span key, envelope;
     const struct mask *mapped; /* names the places from which a mapping reads errors */
 };
 

@@ -170,15 +170,20 @@ struct span title_without_task(struct span title) {
     return end != NULL ? span_of(end + 2, title.n - (size_t)(end + 2 - title.p)) : title;
 }
 
-/* Appends the task and the type, and returns a lexer for the message. */
-static struct lexer add_up_to_message(struct span title, struct buf *out) {
+/* The word before the first ": ", or an empty span. */
+static struct span title_type(struct span title) {
+    const uint8_t *colon = title.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
+    const size_t n = colon != NULL ? (size_t)(colon - title.p) : 0;
+    return n > 0 && memchr(title.p, ' ', n) == NULL ? span_of(title.p, n) : (struct span){0};
+}
+
+/* Appends the task and the type, and returns a lexer for the rest. */
+static struct lexer add_up_to_message(struct span title, bool shows_type, struct buf *out) {
     buf_add(out, title.p, title.n - title_without_task(title).n);
     title = title_without_task(title);
-    struct failure_cause c = {0};
-    const uint8_t *colon = title.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
-    if (colon != NULL && memchr(title.p, ' ', (size_t)(colon - title.p)) == NULL)
-        c.type = span_of(title.p, (size_t)(colon - title.p));
-    const size_t start = quotes_is_class_name(c.type) && c.type.n > 0 ? c.type.n + 2 : 0;
+    const struct failure_cause c = {.type = title_type(title)};
+    const size_t start =
+        shows_type && quotes_is_class_name(c.type) && c.type.n > 0 ? c.type.n + 2 : 0;
     buf_add(out, title.p, start);
     return lexer_begin(span_of(title.p + start, title.n - start), cause_quotes_names(&c));
 }
@@ -204,8 +209,16 @@ static bool is_safe(const struct lexeme *x, struct span safe_title) {
            span_equal_str(x->text, "masked");
 }
 
-static void add_safe_words(struct span title, struct span safe_title, struct buf *out) {
-    struct lexer l = add_up_to_message(title_without_host(title), out);
+/* A message that begins with a word and a colon looks like a type too. */
+static bool has_safe_type(struct span title, const struct page_title *page) {
+    const struct span type = title_type(title_without_task(title));
+    return span_equal(type, page->error_class) || page->has_trace ||
+           title_find_word(page->safe_title, type).n > 0;
+}
+
+static void add_safe_words(struct span title, const struct page_title *page, struct buf *out) {
+    const struct span safe_title = page->safe_title;
+    struct lexer l = add_up_to_message(title_without_host(title), has_safe_type(title, page), out);
     for (struct lexeme x; lexer_next(&l, &x);) {
         if (is_safe(&x, safe_title))
             buf_add_span(out, x.text);
@@ -226,13 +239,13 @@ void title_for_page(struct span title, const struct page_title *page, struct buf
     if (page->shows_values || page->is_servers_text)
         buf_add_span(out, rest);
     else
-        add_safe_words(rest, page->safe_title, out);
+        add_safe_words(rest, page, out);
 }
 
 void title_hide_values(struct span title, struct buf *out) {
     buf_clear(out);
-    struct lexer l =
-        add_up_to_message(add_labels(title_without_host(title), false, (struct span){0}, out), out);
+    struct lexer l = add_up_to_message(
+        add_labels(title_without_host(title), false, (struct span){0}, out), true, out);
     for (struct lexeme x; lexer_next(&l, &x);)
         buf_add_span(out, x.kind == LEXEME_VALUE ? span_str(x.placeholder) : x.text);
     end_title(out);

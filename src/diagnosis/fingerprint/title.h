@@ -11,7 +11,9 @@ uint64_t title_error_hash(struct span title);
 
 struct page_title {
     bool shows_values;
-    bool is_servers_text;   /* no worker has written the title's message */
+    bool is_servers_text; /* no worker has written the title's message */
+    bool has_trace;
+    struct span error_class;
     struct span safe_title; /* of one of the cause's failures (safe_title.h), or empty */
     struct span
         handler_path; /* a field whose value is always shown, because it is a handler's name */

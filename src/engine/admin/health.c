@@ -160,6 +160,8 @@ void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title,
                                     .is_servers_text = cause_lacks_error(&cause) ||
                                                        span_equal_str(title, OTHER_CAUSES_TITLE),
                                     .safe_title = shows_values ? title : safe_titles_get(e, key),
+                                    .has_trace = cause.culprit.n > 0,
+                                    .error_class = cause.error_class,
                                     .handler_path = buf_span(&path)};
     title_for_page(title, &page, out);
     buf_release(&path);

@@ -241,7 +241,7 @@ static bool is_word_byte(uint8_t c) {
 }
 
 /* An application quotes the fields of a form decoded. */
-static void note_form(struct redactor *hidden, struct span text) {
+void mask_note_form(struct redactor *hidden, struct span text) {
     struct buf value = {.max = SIZE_MAX};
     bool is_value = false;
     for (size_t i = 0; i <= text.n; i++) {
@@ -266,7 +266,7 @@ static void note_form(struct redactor *hidden, struct span text) {
 /* The values of a text that is not JSON are its words. It may be truncated JSON, so strings count too, but not their names. */
 static void note_words(struct redactor *hidden, struct span text) {
     redactor_add(hidden, text);
-    note_form(hidden, text);
+    mask_note_form(hidden, text);
     bool has_strings = true;
     for (size_t at = 0, n; at<text.n; at += n> 0 ? n : 1) {
         n = has_strings ? quoted_bytes(span_of(text.p + at, text.n - at)) : 0;

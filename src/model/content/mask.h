@@ -58,6 +58,8 @@ bool mask_headers(const struct mask *m, struct span headers, bool hides_summarie
 
 /* Adds the strings and numbers of `v` to `hidden`, with the spellings in which errors quote them. */
 void mask_note_value(struct redactor *hidden, const struct json *v);
+/* The same for the decoded fields of a text such as "a=1&b=2". */
+void mask_note_form(struct redactor *hidden, struct span text);
 
 /* True for a header in which a framework repeats the payload. */
 bool mask_is_summary(struct span name);

@@ -62,6 +62,22 @@ def test_headers_and_the_key(serve, endpoint):
     assert title_of(serve, endpoint, bug(ERROR), {}, headers=headers, key="swordfish") == HIDDEN
 
 
+@pytest.mark.parametrize("error, payload, fields, title", [
+    ("token swordfish has expired", {}, {"headers": {"Authorization": "Bearer swordfish"}}, "token <*> has expired"),
+    ("tenant globex is suspended", {}, {"headers": {"baggage": "t=globex,u=maggie"}}, "tenant <*> is suspended"),
+    ("order swordfish is unknown", {}, {"properties": {"correlation_id": "swordfish"}}, "order <*> is unknown"),
+    ("no salutation for Surname", PATIENT, {}, "no salutation for <*>"),
+    ("unknown diagnosis diabetes", {"codes": "asthma, diabetes"}, {}, "unknown diagnosis <*>"),
+    ("no customer Firstname Surname", {"balances": {"Firstname Surname": 3}}, {}, "no customer <*>"),
+    ("swordfish: no such user", PATIENT, {}, "<*>: no such user"),
+    ("no depot in Zürich", "city=Z%C3%BCrich", {}, "no depot in <*>"),
+    ("payment failed", {"subject": "It has failed"}, {}, "payment failed"),
+    ("the server knows no Surname", {"body": "Dear Firstname Surname, " + "our server knows you. " * 20}, {}, "the server knows no <*>"),
+])
+def test_a_part_of_a_value(serve, endpoint, error, payload, fields, title):
+    assert title_of(serve, endpoint, {"error": error}, payload, **fields) == title
+
+
 def test_a_payload_that_is_too_large_to_read_leaves_the_class(serve, endpoint):
     assert title_of(lambda: serve("--payload-max", "4M"), endpoint, bug(ERROR), {**PATIENT, "scan": "x" * 2_000_000}) \
         == "ValueError: <*>, <*>"

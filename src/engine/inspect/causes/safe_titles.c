@@ -53,7 +53,8 @@ static void remember(struct engine *e, uint64_t key, struct group_subject subjec
     struct mask mapped = mask_of_mapped_errors(e, &m);
     struct message_reader reader = {0};
     reader_open(&reader, &m, &(struct mask){0});
-    safe_title_write(&(struct failed_message){&reader, m.key, &mapped}, facts, cause, &title);
+    safe_title_write(&(struct failed_message){&reader, m.key, m.envelope, &mapped}, facts, cause,
+                     &title);
     struct safe_title *entry = use_entry(e, key);
     *entry = (struct safe_title){.key = key, .bytes = title.n};
     memcpy(entry->text, title.p, title.n);
