@@ -4,6 +4,10 @@ import json
 import pytest
 from deadtools import bury
 
+from lib.client import Client, at
+from lib.server import run
+from lib.storage import server_env
+
 
 def test_a_publish_that_reaches_no_queue(cli):
     topic = cli.queue + ".topic"
@@ -50,6 +54,16 @@ def test_a_seek_discards_only_when_told_to(cli):
     assert cli.ok("seek", cli.queue, "now", "--yes")[0]["discarded"] == 0 and cli.status(id) == "pending"
     assert "--id" in cli.fails(2, "seek", cli.queue, "--id", id, "--discard", "--yes")
     assert cli.ok("seek", cli.queue, "now", "--discard", "--yes")[0]["discarded"] == 1
+
+
+def test_a_seek_beyond_the_retention_is_partial(start):
+    client = Client(start(), now=at(0))
+    queue = client.queue("events")
+    for seconds in 0, 7200:
+        queue.enqueue(now=at(seconds))
+        queue.succeed(queue.claim(now=at(seconds)), now=at(seconds))
+    for seconds, status in (0, 3), (7200, 0):
+        assert run("seek", "events", at(seconds), "--yes", env=server_env(client.server)).returncode == status
 
 
 @pytest.mark.parametrize("way", ["set", "put", "pattern", "imported pattern", "imported declaration"])

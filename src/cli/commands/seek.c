@@ -188,7 +188,12 @@ static int run_seek(struct cli *cli, char **args) {
         return code;
     send_request(r, &t, false, fence);
     code = remote_check(r, t.queue);
-    return code >= 0 ? code : out_one(cli, OUT_COLUMNS(columns), r->reply);
+    if (code >= 0)
+        return code;
+    code = out_one(cli, OUT_COLUMNS(columns), r->reply);
+    const struct json *reaches = json_get(r->reply, "retention_reaches");
+    return code == CLI_DONE && json_is(reaches, JSON_BOOL) && !json_bool(reaches) ? CLI_PARTLY
+                                                                                  : code;
 }
 
 static const struct option_spec options[] = {
@@ -222,7 +227,8 @@ const struct command seek_command = {
     .usage = "QUEUE [TIME] [options]",
     .help =
         "TIME is 'now' or a UTC time as 'YYYY-MM-DD HH:MM:SS'. Succeeded messages from that time on are\n"
-        "delivered again if they are still retained. Dead letters are not affected.\n",
+        "delivered again. The exit status is 3 if retention does not reach back that far. Dead letters are not\n"
+        "affected.\n",
     .examples = "  nixie seek billing '2026-06-01 12:00:00' --reason 'bad deployment'\n"
                 "  nixie seek billing --id 42\n"
                 "  nixie seek billing now --discard --yes\n",
