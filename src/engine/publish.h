@@ -45,8 +45,9 @@ struct publisher {
     /* These help to find the message that it has copied. */
     const void *connection;     /* only compared; NULL = unknown */
     struct span consumed_queue; /* of the connection's latest delivery; empty = none */
-    /* True if that connection has yet to settle the message. May be NULL. */
-    bool (*holds)(const struct publisher *p, uint64_t id);
+    /* True if the channel on which it publishes has yet to settle the message. May be NULL. */
+    bool (*holds)(const void *channel, uint64_t id);
+    const void *channel;
 };
 
 struct publish {

@@ -41,6 +41,56 @@ def test_the_holder_retries_as_often_as_it_likes(channel, other, queue, send, ex
 
 
 @ROUTES
+def test_a_producer_that_shares_the_connection_still_sends_duplicates(channel, queue, send, exchange):
+    producer = channel.connection.channel()
+    producer.confirm_delivery()
+    send(producer, exchange)
+    channel.basic_get(queue)
+    send(producer, exchange)
+    assert waiting(channel, queue) == [0]
+
+
+@ROUTES
+@pytest.mark.parametrize("acknowledges_first", [False, True])
+def test_a_copy_of_the_headers_is_a_retry_on_any_connection(channel, other, queue, send, exchange, acknowledges_first):
+    send(other, exchange)
+    for _ in range(3):
+        _, properties, body = channel.basic_get(queue, auto_ack=acknowledges_first)
+        for _ in range(2):  # as after a lost confirmation
+            other.basic_publish(exchange, queue, body, properties)
+        assert waiting(channel, queue) == [1]
+
+
+def test_subscribers_share_a_retry_exchange(channel, other, queue, send):
+    names = [f"{queue}.{n}" for n in range(2)]
+    for name in names:
+        channel.queue_declare(name, durable=True)
+        channel.queue_bind(name, "amq.topic", queue)
+        channel.queue_bind(name, "amq.direct")
+    send(other, "amq.topic")
+    for name in names * 2:
+        _, properties, body = channel.basic_get(name, auto_ack=True)
+        other.basic_publish("amq.direct", name, body, properties)
+    assert waiting(channel, *names) == [1, 1]
+
+
+def test_the_next_stage_gets_a_redelivered_message_once(channel, queue, send):
+    channel.queue_declare(f"{queue}.next", durable=True)
+    send(channel, "")
+    for _ in range(2):
+        method, properties, body = next(item for item in iter(lambda: channel.basic_get(queue), None) if item[0] is not None)
+        channel.basic_publish("", f"{queue}.next", body, properties)
+        channel.basic_nack(method.delivery_tag)
+    assert waiting(channel, f"{queue}.next") == [1]
+
+
+def test_only_a_delivery_with_a_key_names_itself(channel, queue, send):
+    channel.basic_publish("", queue, "plain", pika.BasicProperties(headers={"a": 1}))
+    send(channel, "")
+    assert [set(channel.basic_get(queue)[1].headers) for _ in range(2)] == [{"a"}, {"x-nixie-idempotency-key", "x-nixie-original"}]
+
+
+@ROUTES
 def test_a_transaction_that_acknowledges_first(connect, channel, queue, send, exchange):
     send(channel, exchange)
     consumer = connect().channel()
@@ -90,16 +140,17 @@ def test_the_consumer_gets_no_exception_once_it_has_settled(channel, queue, send
     assert waiting(channel, queue) == [0]
 
 
-@pytest.mark.parametrize("cancelled", [[], [0], [1], [0, 2], [0, 1, 2]])
-def test_a_topic_replaces_only_the_cancelled_copies(broker, channel, queue, send, cancelled):
-    names = [f"{queue}.{n}" for n in range(3)]
+@pytest.mark.parametrize("rounds", [[[]], [[0]], [[1], [0], [1], [2]], [[0, 2], [0, 1, 2], [1]], [[0, 1, 2], [0, 1, 2]]], ids=str)
+def test_a_topic_replaces_only_the_cancelled_copies(broker, channel, queue, send, rounds):
+    api, names = Client(broker), [f"{queue}.{n}" for n in range(3)]
     for name in names:
         channel.queue_declare(name, durable=True)
         channel.queue_bind(name, "amq.topic", queue)
     send(channel, "amq.topic")
-    for n in cancelled:
-        [copy] = Client(broker).queue(names[n]).all()
-        assert Client(broker).delete(f"/queues/{names[n]}/messages/{copy['id']}").status == 200
-    for _ in range(2):
-        send(channel, "amq.topic")
-        assert waiting(channel, *names) == [1, 1, 1]
+    for cancelled in rounds:
+        for n in cancelled:
+            [copy] = api.queue(names[n]).all(status="pending")
+            assert api.delete(f"/queues/{names[n]}/messages/{copy['id']}").status == 200
+        for _ in range(2):
+            send(channel, "amq.topic")
+            assert waiting(channel, *names) == [1, 1, 1]

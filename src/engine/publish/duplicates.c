@@ -28,35 +28,45 @@ static bool is_cancelled(const struct engine_state *st, const struct slot *s) {
     return s->state == STATE_DISCARDED && slot_extra(st, s)->reason == REASON_MANUAL;
 }
 
-static bool shows_failure_of(struct engine *e, const struct message_new *m, const struct slot *s) {
+/* The id of the delivery whose headers these repeat, or 0. */
+static int64_t copied_id(struct span headers) {
+    struct json *all = json_parse_container(headers);
+    const struct json *value = json_get(all, ORIGINAL_HEADER);
+    const int64_t id = json_is(value, JSON_INTEGER) ? json_integer(value) : 0;
+    json_free(all);
+    return id;
+}
+
+/* True if `m` is a copy of another delivery than `s` is, or shows a failure that is new. */
+static bool differs_as_retry(struct engine *e, const struct message_new *m, const struct slot *s) {
+    const int64_t copied = copied_id(m->headers);
     const struct attempt_marks marks = attempt_marks_read(m);
-    if (!attempt_shows_new_failure(&marks, &(struct attempt_marks){0}))
+    const bool shows_failure = (s->deliveries > 0 || slot_letter(&e->st, s) != NULL) &&
+                               attempt_shows_new_failure(&marks, &(struct attempt_marks){0});
+    if (copied == 0 && !shows_failure)
         return false;
-    if (s->state == STATE_PROCESSING && marks.error != 0) /* it may have failed like that before */
-        return true;
     struct buf storage = {.max = SIZE_MAX}, headers = {.max = SIZE_MAX};
     struct record_message stored;
     struct message_view v = {0};
     read_message_but(e, s, LIMIT_PAYLOAD_AT_ONCE, &storage, &stored);
     view_set_record(&v, &stored);
-    const struct attempt_marks original = attempt_marks_read(
-        &(struct message_new){.payload = v.payload.p != NULL ? v.payload : m->payload,
-                              .headers = view_headers(&v, &headers),
-                              .key = v.key,
-                              .envelope = v.envelope});
+    const struct message_new earlier = {.payload = v.payload.p != NULL ? v.payload : m->payload,
+                                        .headers = view_headers(&v, &headers),
+                                        .key = v.key,
+                                        .envelope = v.envelope};
+    const struct attempt_marks earlier_marks = attempt_marks_read(&earlier);
+    const bool differs = (copied != 0 && copied != copied_id(earlier.headers)) ||
+                         (shows_failure && attempt_shows_new_failure(&marks, &earlier_marks));
     buf_release(&headers);
     buf_release(&storage);
-    return attempt_shows_new_failure(&marks, &original);
+    return differs;
 }
 
-/* A consumer may publish on another connection, or acknowledge first. Then only a new failure tells its copy from a duplicate. */
+/* `s` has the key. A consumer that writes new headers is recognized by its channel, or by the failure that they show. */
 static bool is_retry_of(const struct batch *b, const struct message_new *m, const struct slot *s) {
-    const struct publisher *publisher = &b->request->publisher;
-    if (s->state == STATE_PROCESSING && publisher->holds != NULL &&
-        publisher->holds(publisher, s->id))
-        return true;
-    const bool has_been_received = s->deliveries > 0 || slot_letter(&b->engine->st, s) != NULL;
-    return has_been_received && shows_failure_of(b->engine, m, s);
+    const struct publisher *p = &b->request->publisher;
+    return (s->state == STATE_PROCESSING && p->holds != NULL && p->holds(p->channel, s->id)) ||
+           differs_as_retry(b->engine, m, s);
 }
 
 bool batch_is_duplicate(const struct batch *b, size_t message, const struct queue *q) {
@@ -82,35 +92,53 @@ static bool is_copy_of(struct engine *e, const struct slot *s, uint64_t original
     return stored.publish_id == original;
 }
 
-/* Moves the copies for the queue at `place` to the end of those that stay, and returns that end. */
-static struct copy *keep_copies(struct copy *kept_end, const struct copy *end, uint32_t place) {
-    for (struct copy *c = kept_end; c < end; c++) {
-        if (c->queue->place != place)
-            continue;
-        const struct copy kept = *c;
-        *c = *kept_end;
-        *kept_end++ = kept;
-    }
-    return kept_end;
+struct hash128 replacement_key_hash(const struct batch *b, const struct copy *c) {
+    const struct span key = b->request->messages[c->message].idempotency_key;
+    return key_hash_in_queue(c->queue->number, key_hash(b->topic->number, key));
 }
 
-/* The original's copies have consecutive ids, and the same route gives as many of them. */
-void batch_remove_duplicates(struct batch *b, size_t message, size_t first, uint64_t original) {
+/* Marks the copies for the queue of `s`, unless the original's copy there has a replacement that is not cancelled. */
+static void mark_replacements(const struct batch *b, size_t first, const struct slot *s) {
     const struct engine_state *st = &b->engine->st;
-    const struct message_new *m = &b->request->messages[message];
-    const size_t count = b->count - first;
-    size_t kept = 0;
-    for (uint64_t id = original; id < original + count && allows_exceptions(b, m); id++) {
+    for (struct copy *c = b->copies + first; c < b->copies + b->count; c++) {
+        if (c->queue->place != s->queue)
+            continue;
+        const uint64_t newer = key_find(st, replacement_key_hash(b, c), b->now);
+        c->is_replacement = newer < s->id || is_cancelled(st, slot_at(st, slot_find(st, newer)));
+    }
+}
+
+/* The original's copies have consecutive ids, and the same route gives as many of them. Returns true for a retry. */
+static bool examine_copies(const struct batch *b, const struct message_new *m, size_t first,
+                           uint64_t original) {
+    const struct engine_state *st = &b->engine->st;
+    if (slot_find(st, original) == 0 && copied_id(m->headers) != 0)
+        return true;
+    for (uint64_t id = original; id < original + b->count - first; id++) {
         const uint32_t i = slot_find(st, id);
         const struct slot *s = i != 0 ? slot_at(st, i) : NULL;
-        struct copy *copies = b->copies + first;
+        if (s != NULL && is_retry_of(b, m, s) && is_copy_of(b->engine, s, original))
+            return true;
         if (s != NULL && is_cancelled(st, s) && is_copy_of(b->engine, s, original))
-            kept = (size_t)(keep_copies(copies + kept, copies + count, s->queue) - copies);
-        else if (s != NULL && is_retry_of(b, m, s) && is_copy_of(b->engine, s, original))
-            return;
+            mark_replacements(b, first, s);
     }
-    while (b->count > first + kept)
-        changed_message_free(b->copies[--b->count].changed);
-    if (kept == 0)
+    return false;
+}
+
+void batch_remove_duplicates(struct batch *b, size_t message, size_t first, uint64_t original) {
+    const struct message_new *m = &b->request->messages[message];
+    if (allows_exceptions(b, m) && examine_copies(b, m, first, original))
+        return;
+    size_t kept = first;
+    for (size_t i = first; i < b->count; i++) {
+        if (b->copies[i].is_replacement)
+            b->copies[kept++] = b->copies[i];
+        else
+            changed_message_free(b->copies[i].changed);
+    }
+    for (size_t i = first; kept == b->count && i < kept; i++) /* a new publish takes over the key */
+        b->copies[i].is_replacement = false;
+    b->count = kept;
+    if (kept == first)
         batch_note_duplicate(b, message, original);
 }

@@ -13,3 +13,5 @@ bool batch_is_duplicate(const struct batch *b, size_t message, const struct queu
 /* For a topic's key. The message's copies are the last ones, from `first`. A retry keeps them all. Otherwise only those stay whose queue
  * has a cancelled copy of the original; if there is none, the duplicate is noted. */
 void batch_remove_duplicates(struct batch *b, size_t message, size_t first, uint64_t original);
+/* The key of a copy with `is_replacement`, which belongs to its queue and the topic together. */
+struct hash128 replacement_key_hash(const struct batch *b, const struct copy *c);

@@ -9,14 +9,15 @@ struct copy {
     struct queue *queue;
     uint32_t message; /* index in the batch */
     enum intake intake;
-    bool is_shared;                     /* its record refers to the payload */
-    bool may_be_successor;              /* `bytes` allows for that */
-    bool may_be_letter;                 /* in an error queue; `bytes` allows for that */
-    bool returns;                       /* to the queue of its original */
-    bool reaches_worker;                /* at once, or after a delay */
-    size_t bytes;                       /* upper bound of its record */
-    size_t error_bytes;                 /* with `may_be_letter`: as in struct letter_room */
-    size_t move_bytes;                  /* reserved for moving it to a dead-letter queue */
+    bool is_shared;        /* its record refers to the payload */
+    bool may_be_successor; /* `bytes` allows for that */
+    bool may_be_letter;    /* in an error queue; `bytes` allows for that */
+    bool returns;          /* to the queue of its original */
+    bool reaches_worker;   /* at once, or after a delay */
+    bool is_replacement;   /* of a cancelled copy, while the topic's key still names the original */
+    size_t bytes;          /* upper bound of its record */
+    size_t error_bytes;    /* with `may_be_letter`: as in struct letter_room */
+    size_t move_bytes;     /* reserved for moving it to a dead-letter queue */
     size_t envelope_at, envelope_bytes; /* in e->envelope; 0 bytes: the message's own */
     int64_t topic_delay_ms;             /* imposed by a delayed exchange */
     struct changed_message *changed;    /* by a rule's action, or NULL; owned */

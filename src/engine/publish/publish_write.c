@@ -57,6 +57,10 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
             b->now +
             retry_key_window_ms(m->idempotency_key, c->queue->effective.base.idempotency_window_ms);
     }
+    if (b->topic && c->is_replacement) {
+        r->idempotency_hash = replacement_key_hash(b, c);
+        r->idempotency_until = b->now + b->topic->idempotency_window_ms;
+    }
     bool may_have_siblings =
         b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);
     if (may_have_siblings && log_allows_format(e->log, 3))
@@ -343,6 +347,16 @@ static void follow_scheduled_run(const struct batch *b, const struct copy *c,
     schedule_append_successor(b->engine, b->now, p->slot->id, id, state);
 }
 
+/* A forwarded message's only copy takes over its idempotency key, so that a cancellation of the copy frees that. */
+static void forward_key(const struct batch *b, const struct predecessor *p,
+                        struct record_message *r) {
+    if (b->count > 1 || r->idempotency_until != 0 ||
+        effective_intake(&p->home->effective).deduplicates_by_id)
+        return;
+    r->idempotency_hash = p->record->idempotency_hash;
+    r->idempotency_until = p->record->idempotency_until;
+}
+
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(struct batch *b, const struct copy *c) {
     struct record_message r;
@@ -360,6 +374,8 @@ static void write_copy(struct batch *b, const struct copy *c) {
         r.uid.home = route_uid_home(b->engine, c->queue, &r);
     if (predecessor)
         message_derive(b->engine, predecessor, &r);
+    if (predecessor && b->request->forwarded_id)
+        forward_key(b, predecessor, &r);
     /* Several copies for one queue can overflow it. The job then follows the others. */
     if (predecessor && is_taken(b, c) && is_heir(b->succession, c))
         successor_join_job(b->engine, predecessor, &r);
@@ -390,7 +406,9 @@ static void write_atomic(struct batch *b) {
     const uint64_t first_id = e->st.next_id;
     log_frame_begin(e->log, b->bytes);
     for (const struct copy *c = b->copies; c < end; c++) {
-        const uint64_t original = batch_find_original(b, c->message, c->queue);
+        const uint64_t original = c->is_replacement
+                                      ? key_find(&e->st, replacement_key_hash(b, c), b->now)
+                                      : batch_find_original(b, c->message, c->queue);
         const bool is_duplicate = original >= first_id; /* of an earlier message of this batch */
         if (is_duplicate)
             batch_note_duplicate(b, c->message, original);
@@ -401,7 +419,7 @@ static void write_atomic(struct batch *b) {
         write_payload(b, c);
         end_message(b);
         struct span key = b->request->messages[c->message].idempotency_key;
-        if (b->topic && key.n > 0 && !is_duplicate)
+        if (b->topic && key.n > 0 && !is_duplicate && !c->is_replacement)
             append_topic_key(e, b->now, b->topic, key, b->results[c->message].id);
     }
     log_frame_end(e->log);

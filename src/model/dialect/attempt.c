@@ -109,7 +109,8 @@ static bool describes_failure(struct span name) {
 
 static void add_label(struct attempt_marks *marks, struct span name, struct value v) {
     const bool is_scalar = v.type != VALUE_TABLE && v.type != VALUE_ARRAY;
-    if (marks->label_count < ATTEMPT_LABELS_MAX && is_scalar && !describes_failure(name))
+    if (marks->label_count < ATTEMPT_LABELS_MAX && is_scalar && !describes_failure(name) &&
+        !span_equal_str(name, ORIGINAL_HEADER))
         marks->labels[marks->label_count++] =
             (struct attempt_label){.name = (uint16_t)hash64(name, 0),
                                    .value = (uint16_t)hash64(v.bytes, (uint64_t)v.integer)};

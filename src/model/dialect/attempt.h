@@ -5,6 +5,8 @@
 #include "model/message.h"
 
 #define ATTEMPT_LABELS_MAX 8
+/* A delivery with an idempotency key in its headers also has its id in this one, so that a copy of the headers names its original. */
+#define ORIGINAL_HEADER "x-nixie-original"
 
 /* Hashes of the message id, or of a header that a retry is expected to keep. They tell messages with equal content apart. */
 struct attempt_label {

@@ -1,6 +1,7 @@
 /* Writing the header frame of a delivery, and its body. */
 #include "protocols/amqp/content_write.h"
 #include "base/be.h"
+#include "model/dialect/attempt.h"
 #include "service/receipt.h"
 
 #include <assert.h>
@@ -110,10 +111,10 @@ static bool has_deaths(const struct content_out *c) {
 }
 
 /* What add_counts writes at most: there is always room for it. */
-enum { COUNTS_BYTES = 192 };
+enum { COUNTS_BYTES = 224 };
 
 static bool has_counts(const struct content_out *c) {
-    return c->delivery_count > 0 || c->acquired_count > 0 || c->has_id;
+    return c->delivery_count > 0 || c->acquired_count > 0 || c->has_id || c->names_original;
 }
 
 static bool has_record_headers(const struct content_out *c) {
@@ -133,6 +134,8 @@ static bool is_ours(const struct content_out *c, struct span key) {
     if (c->key.p != NULL && span_equal_str(key, "x-nixie-key"))
         return true;
     if (c->is_payload_null && span_equal_str(key, "x-nixie-payload-null"))
+        return true;
+    if (c->names_original && span_equal_str(key, ORIGINAL_HEADER))
         return true;
     return c->has_id &&
            (span_equal_str(key, "x-nixie-id") || span_equal_str(key, "x-nixie-lease") ||
@@ -184,6 +187,8 @@ static void add_counts(struct work *w) {
         add_number(w->out, "x-delivery-count", 'l', c->delivery_count);
     if (c->acquired_count > 0)
         add_number(w->out, "x-acquired-count", 'l', c->acquired_count);
+    if (c->names_original)
+        add_number(w->out, ORIGINAL_HEADER, 'l', c->id);
     if (c->has_id) {
         add_number(w->out, "x-nixie-id", 'l', c->id);
         if (c->publish_id != 0)

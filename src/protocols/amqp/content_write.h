@@ -14,7 +14,8 @@ struct content_out {
     uint8_t priority; /* without envelope; 0 = none */
     /* of redelivered messages of quorum queues; 0 = left out */
     uint32_t delivery_count, acquired_count;
-    bool has_id; /* x-nixie-id, x-nixie-lease */
+    bool has_id;         /* x-nixie-id, x-nixie-lease */
+    bool names_original; /* ORIGINAL_HEADER */
     uint64_t id;
     uint64_t publish_id; /* x-nixie-publish-id, with has_id; 0 = none */
     uint32_t lease;

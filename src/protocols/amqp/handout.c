@@ -2,6 +2,7 @@
 #include "base/be.h"
 #include "protocols/amqp/content_write.h"
 #include "protocols/amqp/front.h"
+#include "protocols/amqp/publish_options.h"
 
 #include "model/metadata/properties.h"
 #include "model/scope.h"
@@ -57,6 +58,11 @@ static void write_method(struct buf *out, const struct handout *h, struct span e
     method_write(out, h->channel->number, AMQP_BASIC_DELIVER_METHOD, &deliver);
 }
 
+static bool has_idempotency_key(struct span headers) {
+    static const char name[] = "\"" IDEMPOTENCY_KEY_HEADER "\":";
+    return headers.n > 0 && memmem(headers.p, headers.n, name, strlen(name)) != NULL;
+}
+
 void handout_write(struct buf *out, const struct handout *h) {
     struct session *s = h->channel->session;
     const struct message_view *m = h->message;
@@ -79,6 +85,7 @@ void handout_write(struct buf *out, const struct handout *h) {
         .replaces_headers = v != NULL && !properties_have_headers(v->properties),
         .priority = m->priority,
         .has_id = h->with_ids,
+        .names_original = has_idempotency_key(m->headers),
         .id = m->id,
         .publish_id = m->publish_id,
         .lease = m->deliveries,

@@ -308,15 +308,10 @@ static bool is_other_message(void *id, const struct delivery *d) {
     return d->id != *(const uint64_t *)id;
 }
 
-static bool session_holds(const struct publisher *p, uint64_t id) {
-    const struct session *s = p->connection;
-    for (uint32_t i = 0; i < s->channel_cap; i++) {
-        const struct channel *c = s->channels[i];
-        if (c != NULL && (tx_settles(c, id) || !unsettled_all(&c->unacked, 0, UINT64_MAX,
-                                                              UINT32_MAX, is_other_message, &id)))
-            return true;
-    }
-    return false;
+static bool channel_holds(const void *channel, uint64_t id) {
+    const struct channel *c = channel;
+    return tx_settles(c, id) ||
+           !unsettled_all(&c->unacked, 0, UINT64_MAX, UINT32_MAX, is_other_message, &id);
 }
 
 /* Translates the content; the spans borrow from the front end's buffers. False: the channel failed. */
@@ -366,7 +361,8 @@ static enum published_how publish(struct channel *c, const struct publication *p
     struct publish_rest *rest = &c->publishing->rest;
     struct publisher publisher = principal_publisher(a->service, &c->session->principal);
     publisher.connection = c->session;
-    publisher.holds = session_holds;
+    publisher.holds = channel_holds;
+    publisher.channel = c;
     publisher.consumed_queue = buf_span(&c->session->consumed_queue);
     const struct publish request = {.topic = buf_span(&a->name),
                                     .messages = &m,

@@ -37,7 +37,7 @@ const char *publish_options_read(const struct content_head *content, struct mess
             continue;
         if (span_equal_str(item.key, "x-nixie-key") && !read_string(&item, LIMIT_KEY, &m->key))
             return "x-nixie-key must be a string of at most 255 bytes";
-        if (span_equal_str(item.key, "x-nixie-idempotency-key") &&
+        if (span_equal_str(item.key, IDEMPOTENCY_KEY_HEADER) &&
             !read_string(&item, LIMIT_IDEMPOTENCY_KEY, &m->idempotency_key))
             return "x-nixie-idempotency-key must be a string of at most 255 bytes";
         if (span_equal_str(item.key, "x-nixie-atomic")) {

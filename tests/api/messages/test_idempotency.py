@@ -4,6 +4,7 @@ import threading
 import pytest
 
 from lib.client import Client, T0, at
+from lib.observe import eventually
 
 
 @pytest.mark.parametrize("how", ["header", "field"])
@@ -140,6 +141,17 @@ def test_a_cancellation_frees_the_key_for_one_message(start, kill):
     client.close()
     client.server.restart(kill=kill)
     assert queue.enqueue("newer", idempotency_key="k", expect=200)["id"] == second["id"]
+
+
+def test_a_forwarded_copy_has_the_key_and_its_cancellation_frees_it(client, queue):
+    target = client.queue(queue.name + ".target")
+    target.put()
+    queue.put(forward_to=target.name)
+    for _ in range(2):
+        queue.enqueue(idempotency_key="k", uid="17")
+        eventually(lambda: target.counts()["pending"] == 1)
+        queue.enqueue(idempotency_key="k", expect=200)
+        queue.cancel_uid("17")
 
 
 def test_a_death_and_its_discard_free_no_key(queue):
