@@ -40,6 +40,7 @@ struct seek_progress {
     uint64_t fence;
     /* Once a seek to a time is done: retention has kept every message that was created from then on. */
     int64_t retained_from;
+    bool is_partial; /* the seek's time is before that, and messages have in fact been removed */
 };
 
 /* Changes nothing yet. The caller frees the result. ERR_NO_QUEUE (also for the snapshot), ERR_IN_USE (the queue is in a

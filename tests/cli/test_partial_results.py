@@ -59,11 +59,16 @@ def test_a_seek_discards_only_when_told_to(cli):
 def test_a_seek_beyond_the_retention_is_partial(start):
     client = Client(start(), now=at(0))
     queue = client.queue("events")
+
+    def status(seconds):
+        return run("seek", "events", at(seconds), "--yes", env=server_env(client.server)).returncode
+
+    queue.put()
+    assert status(-86400) == 0  # nothing has been removed yet
     for seconds in 0, 7200:
         queue.enqueue(now=at(seconds))
         queue.succeed(queue.claim(now=at(seconds)), now=at(seconds))
-    for seconds, status in (0, 3), (7200, 0):
-        assert run("seek", "events", at(seconds), "--yes", env=server_env(client.server)).returncode == status
+    assert [status(0), status(7200)] == [3, 0]
 
 
 @pytest.mark.parametrize("way", ["set", "put", "pattern", "imported pattern", "imported declaration"])

@@ -33,6 +33,8 @@ static void reply_done(struct seek_work *s, const struct seek_progress *p) {
     view_number(&out, "restored", p->restored);
     if (s->is_dry_run || s->is_resend)
         put_retention(s, p->retained_from, &out);
+    if (s->is_resend && p->is_partial)
+        view_flag(&out, "partial", true);
     if (s->is_dry_run) {
         view_flag(&out, "dry_run", true);
         view_number(&out, "fence", p->fence);

@@ -191,9 +191,7 @@ static int run_seek(struct cli *cli, char **args) {
     if (code >= 0)
         return code;
     code = out_one(cli, OUT_COLUMNS(columns), r->reply);
-    const struct json *reaches = json_get(r->reply, "retention_reaches");
-    return code == CLI_DONE && json_is(reaches, JSON_BOOL) && !json_bool(reaches) ? CLI_PARTLY
-                                                                                  : code;
+    return code == CLI_DONE && member_is_true(r->reply, "partial") ? CLI_PARTLY : code;
 }
 
 static const struct option_spec options[] = {
@@ -227,7 +225,7 @@ const struct command seek_command = {
     .usage = "QUEUE [TIME] [options]",
     .help =
         "TIME is 'now' or a UTC time as 'YYYY-MM-DD HH:MM:SS'. Succeeded messages from that time on are\n"
-        "delivered again. The exit status is 3 if retention does not reach back that far. Dead letters are not\n"
+        "delivered again. The exit status is 3 if retention has removed some of them. Dead letters are not\n"
         "affected.\n",
     .examples = "  nixie seek billing '2026-06-01 12:00:00' --reason 'bad deployment'\n"
                 "  nixie seek billing --id 42\n"

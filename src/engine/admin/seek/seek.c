@@ -293,6 +293,10 @@ static int64_t complete_from(const struct queue *q, bool has_removed, int64_t ol
     return has_removed ? MIN(oldest_at, now) + 1 : 0;
 }
 
+static bool archive_has_removed(const struct queue *archive) {
+    return archive->ledger.accepted + archive->ledger.moved_in > archive->count[STATE_PENDING];
+}
+
 static int64_t retained_from(const struct seek *s, const struct queue *q,
                              const struct queue *archive, int64_t now) {
     int64_t own = MAX(now - q->effective.base.keep_succeeded_ms + 1,
@@ -302,11 +306,9 @@ static int64_t retained_from(const struct seek *s, const struct queue *q,
     if (!archive)
         return own;
     const int64_t ttl_ms = archive->effective.base.ttl_ms;
-    const bool has_removed =
-        archive->ledger.accepted + archive->ledger.moved_in > archive->count[STATE_PENDING];
     const int64_t by_policy = MAX(archive->created_at, ttl_ms ? now - ttl_ms + 1 : 0);
-    const int64_t archived =
-        MAX(by_policy, complete_from(archive, has_removed, s->oldest_archived_at, now));
+    const int64_t archived = MAX(by_policy, complete_from(archive, archive_has_removed(archive),
+                                                          s->oldest_archived_at, now));
     return MIN(own, MAX(archived, archive_coverage_from(q, archive)));
 }
 
@@ -430,8 +432,12 @@ enum err engine_seek_step(struct seek *s, int64_t now, struct seek_progress *ret
         s->scan = (struct scan){.fence = s->scan.fence};
     }
     s->progress.is_done = s->phase == PHASE_DONE;
-    if (s->progress.is_done && !s->id && !s->first_id)
+    if (s->progress.is_done && !s->id && !s->first_id) {
         s->progress.retained_from = retained_from(s, q, archive, now);
+        s->progress.is_partial =
+            s->time < s->progress.retained_from &&
+            (archive ? archive_has_removed(archive) : s->has_removed_succeeded);
+    }
     if (s->progress.is_done && s->id && s->progress.restored == 0)
         err = s->has_found_id ? ERR_WRONG_STATE : ERR_NO_MESSAGE;
     *ret = s->progress;
