@@ -73,6 +73,10 @@ void manifest_write(const struct manifest *m, const struct letters_sum *sum, str
         json_put_null(&w);
     json_name(&w, "exported_at");
     json_put_str(&w, exported_at);
+    if (m->damaged > 0) {
+        json_name(&w, "damaged");
+        json_put_u64(&w, m->damaged);
+    }
     if (m->is_any_state) {
         json_name(&w, "any_state");
         json_put_bool(&w, true);

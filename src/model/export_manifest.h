@@ -41,6 +41,7 @@ struct manifest {
     char queue[LIMIT_QUEUE_NAME + 1];
     const char *filter; /* NULL: none. Of a manifest that was read: always NULL */
     uint64_t count;     /* letters */
+    uint64_t damaged;   /* letters that a server omitted; written only if there are any */
     uint64_t fence;     /* the highest dead_seq among them, 0 when there are none */
     int64_t exported_at;
     bool is_any_state; /* it has messages in any state, in order of arrival, and its fence is 0 */

@@ -9,7 +9,7 @@ from clitools import Cli
 from lib.observe import eventually
 from lib.server import NIXIE, run
 from lib.sqs_source import SqsSource
-from lib.storage import server_env
+from lib.storage import flip, locate, server_env
 
 
 @pytest.fixture
@@ -145,6 +145,18 @@ def test_remap_applies_changed_options(nixie):
     assert nixie.cli.ok("source", "remap", "orders", "--dry-run") == [{"dry_run": True, **counts}]
     assert nixie.cli.ok("source", "remap", "orders") == [{"dry_run": False, **counts}]
     assert nixie.letters()[0]["error_class"] == "Timeout"
+
+
+def test_an_export_of_sent_letters_reports_a_damaged_one(nixie):
+    nixie.broker.put(nixie.broker.work, ["NEEDLE", "intact"])
+    nixie.broker.fail(2)
+    nixie.collect(2, observe_seconds=1)
+    nixie.cli.ok("redrive", "orders", "--all", "--yes", "--without-evidence")
+    nixie.server.stop()
+    flip(*locate(nixie.server.data, "NEEDLE"))
+    nixie.server.start()
+    done = run("export", "orders", "--sent", env=server_env(nixie.server))
+    assert done.returncode == 3 and "not exported: 1" in done.stderr and json.loads(done.stdout.splitlines()[0])["count"] == 1, done
 
 
 def test_sent_letters_are_exported_and_recalled(nixie, cli, tmp_path):

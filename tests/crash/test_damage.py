@@ -95,6 +95,7 @@ def test_a_dead_letter_is_shown_but_neither_sent_nor_exported(server):
     assert exported.returncode == 3 and "is not exported" in exported.stderr
     for text in (exported.stdout, q.client.raw("GET", q.path + "/export").body):
         assert [line["id"] for line in map(json.loads, text.splitlines()) if "id" in line] == [intact["id"]]
+    assert json.loads(text.splitlines()[-1])["damaged"] == 1
 
 
 def test_a_damaged_history_can_be_redriven(server):

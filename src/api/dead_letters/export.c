@@ -58,6 +58,7 @@ static void write_trailer(void *context, struct buf *body) {
     if (t->is_last) {
         struct manifest m = {.filter = t->filter[0] ? t->filter : NULL,
                              .count = t->cursor.count,
+                             .damaged = t->cursor.damaged,
                              .fence = t->cursor.seq_max,
                              .exported_at = t->cursor.started_at};
         memcpy(m.queue, t->queue, sizeof m.queue);
@@ -70,10 +71,12 @@ static void write_trailer(void *context, struct buf *body) {
 
 /* True if the page is full afterwards. */
 static bool write_line(struct export_page *p, const struct message_view *m) {
-    if (m->is_damaged)
-        return false;
     struct api *api = p->work.api;
     struct export_cursor *cursor = &p->trailer.cursor;
+    if (m->is_damaged) {
+        cursor->damaged++;
+        return false;
+    }
     struct json_writer w;
     json_writer_init(&w, p->work.reply.body);
     story_write_message(api->service->engine, m, VIEW_EXACT, p->work.now, &w);

@@ -12,7 +12,8 @@ void export_cursor_put(uint8_t bytes[static EXPORT_CURSOR_BYTES], const struct e
     le_put64(bytes + 24, c->after_seq);
     le_put64(bytes + 32, c->count);
     le_put64(bytes + 40, c->seq_max);
-    memcpy(bytes + 48, &c->sum, sizeof c->sum);
+    le_put64(bytes + 48, c->damaged);
+    memcpy(bytes + 56, &c->sum, sizeof c->sum);
 }
 
 bool export_cursor_parse(struct span text, struct export_cursor *ret) {
@@ -27,7 +28,8 @@ bool export_cursor_parse(struct span text, struct export_cursor *ret) {
         ret->after_seq = le_get64(bytes.p + 24);
         ret->count = le_get64(bytes.p + 32);
         ret->seq_max = le_get64(bytes.p + 40);
-        memcpy(&ret->sum, bytes.p + 48, sizeof ret->sum);
+        ret->damaged = le_get64(bytes.p + 48);
+        memcpy(&ret->sum, bytes.p + 56, sizeof ret->sum);
     }
     buf_release(&bytes);
     return is_valid;

@@ -231,6 +231,11 @@ static int write_sent_page(const struct cli *cli, struct export *e, struct span 
             code = CLI_FAILED;
         } else if (page.n == 0) {
             buf_add_span(cursor, reply_text(line, "next"));
+            const int64_t damaged = reply_number(line, "damaged", 0);
+            if (damaged > 0) {
+                cli_error(cli, "damaged on the server and not exported: %" PRId64, damaged);
+                e->has_omissions = true;
+            }
         } else {
             e->has_masked |= json_get(line, "masked") != NULL;
             code = write_letter(cli, e, line);

@@ -43,6 +43,10 @@ export async function countsAreExact(ui, api, { cli }) {
   const file = await ui.download(ui.button('Export'));
   assert.equal(readFileSync(file, 'utf8').match(/acme\\"/g).length, 63);
   assert.equal(await cli('import', file, '--dry-run'), 0);
+  await ui.page.route('**/export?*', (route) => route.fulfill({ body: '{"nixie_export":1,"count":0,"damaged":2}\n' }), { times: 1 });
+  await ui.download(ui.button('Export'));
+  await ui.sees(/The file lacks 2 damaged letters/);
+  await ui.press('Close');
   await ui.press('Discard 63');
   await ui.field('Test').check();
   await api.deadLetters('orders', 1, { payload: '{"customer":"acme"}' });

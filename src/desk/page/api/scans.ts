@@ -74,7 +74,10 @@ export async function exportLetters(queue: string, q: string, task: Task) {
     const lastLine = text.lastIndexOf('\n', text.length - 2) + 1;
     const trailer = JSON.parse(text.slice(lastLine));
     pages.push(new Blob([text.slice(0, lastLine)]));
-    if (!trailer.next) return new Blob([text.slice(lastLine), ...pages], { type: 'application/x-ndjson' });
+    if (!trailer.next) {
+      const blob = new Blob([text.slice(lastLine), ...pages], { type: 'application/x-ndjson' });
+      return { blob, omitted: trailer.damaged ? count(trailer.damaged, 'damaged letter') : undefined };
+    }
     cursor = trailer.next;
     task.progress(`Exporting: ${number(trailer.count)} so far.`);
   }

@@ -170,14 +170,19 @@ export function PendingDialog({ resource }: { resource: Resource<unknown> }) {
   );
 }
 
-export function Download({ fileName, load }: { fileName: string; load(task: Task): Promise<Blob> }) {
+export function Download({ fileName, load }: { fileName: string; load(task: Task): Promise<{ blob: Blob; omitted?: string }> }) {
   const file = useResource(fileName, load);
   useEffect(() => {
     if (!file.data) return;
-    const href = URL.createObjectURL(file.data);
+    const href = URL.createObjectURL(file.data.blob);
     Object.assign(document.createElement('a'), { href, download: fileName }).click();
     URL.revokeObjectURL(href);
-    closeDialog();
+    if (!file.data.omitted) closeDialog();
   }, [file.data, fileName]);
-  return file.data ? null : <PendingDialog resource={file} />;
+  if (!file.data) return <PendingDialog resource={file} />;
+  return file.data.omitted ? (
+    <Dialog title="The export is incomplete">
+      <Notice tone="bad">The file lacks {file.data.omitted}.</Notice>
+    </Dialog>
+  ) : null;
 }

@@ -61,7 +61,7 @@ function View({ entries, next }: Loaded<typeof load>) {
   const download = (
     <Download
       fileName="audit.json"
-      load={async (task) => new Blob([JSON.stringify(await findAuditEntries({ queue, actor }, Infinity, task))])}
+      load={async (task) => ({ blob: new Blob([JSON.stringify(await findAuditEntries({ queue, actor }, Infinity, task))]) })}
     />
   );
   return (
