@@ -220,6 +220,7 @@ void shared_settings_tags(const struct shared_settings *s, const struct report *
 
 void shared_settings_compare(const struct shared_settings *s, const struct report *standby,
                              char *ret, size_t bytes) {
+    assert(standby);
     char own[REPORT_TAGS_BYTES];
     shared_settings_tags(s, standby, own);
     size_t count = strnlen(standby->tags, strlen(own)) / TAG_DIGITS;
