@@ -150,7 +150,7 @@ class Drill:
     def configure(self, queue=None, **policy):
         if "alerts" in policy:
             policy["alerts"] = [*policy["alerts"], self.page_alert]
-        self.cli("queues", queue or self.adapter.queue, *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
+        self.cli("queues", queue or self.adapter.queue, "--yes", *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
 
     def discard_all(self):
         self.cli("discard", self.adapter.queue, "--all", "--why", "fixed", "--yes")

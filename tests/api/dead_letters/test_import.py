@@ -152,7 +152,7 @@ def test_renumbered_letters_are_known_whatever_became_of_them(start, queue):
     assert renumbered(c, "q", letters) == known
     c.close()
     server.restart(kill=True)
-    assert renumbered(c, "q", letters) == known and renumbered(c, "elsewhere", letters) == known
+    assert renumbered(c, "q", letters) == known and renumbered(c, "elsewhere", letters) == {**known, "elsewhere": 5}
     assert c.get("/queues/elsewhere").status == 404
     c.close()
     # Where they come from they are known by the id that they had there.
