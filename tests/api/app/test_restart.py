@@ -9,7 +9,8 @@ from lib.client import Client, T0, at, encode
 
 
 def without_health(body: bytes) -> bytes:
-    """A queue's health follows from recent counts, which are not stored."""
+    """A queue's health and its measured share of deaths follow from recent counts, which are not stored."""
+    body = re.sub(rb'"(?:dead_share_last_hour|excess)":[^,]*,', b"", body)
     return re.sub(rb'"health":\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\}', b"", body)
 
 
