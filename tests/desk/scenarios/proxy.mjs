@@ -33,7 +33,7 @@ export async function incident(ui, api, { link, queue, properties, outcome, work
   await advanceClock(6 * 3600);
   await ui.page.setViewportSize(DESKTOP);
   await ui.open('');
-  await ui.sees(new RegExp(`${hasWorkers ? 3 : 2} problems need attention.*15 dead letters`));
+  await ui.sees(new RegExp(`2 problems need attention.*${hasWorkers ? 'Paused by.*' : ''}15 dead letters`));
   await ui.page.goto(link);
   await ui.press('Redrive 15');
   await ui.sees(/Redrive 1: All 10.*No messages can be sent/, 'dialog');
