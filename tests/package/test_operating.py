@@ -106,7 +106,7 @@ def test_the_manual_is_true(package, older, booted):
 
     assert "active (running)" in ann.follow("Troubleshooting")
     assert re.findall(r'"queue":"([^"]*)"', ann.follow("Shards").splitlines()[-1]) == ["invoices"]
-    assert ann.run("sudo ls /var/lib/nixie-shards", "ann").split() == ["billing", "shop"]
+    assert ann.run("sudo ls /var/lib/nixie-shards", "ann").split() == ["billing", "billing.used", "shop", "shop.used"]
     assert ann.counts() == {"here": "1"}
     del ann.left["Crashes"]  # test_symbols_package.py runs it
     assert not ann.left, "commands that nobody has tried"
