@@ -100,6 +100,7 @@ core_sources += files(
   'guard/trial.c',
   'jobs/bulk.c',
   'jobs/bulk_queues.c',
+  'jobs/confirmations.c',
   'jobs/job.c',
   'jobs/progress.c',
   'jobs/send_check.c',

@@ -5,6 +5,7 @@
 #include "cli/edit/editor.h"
 #include "cli/edit/patch_args.h"
 #include "cli/input.h"
+#include "cli/jobs/confirmations.h"
 #include "cli/jobs/send_check.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -335,7 +336,13 @@ static int send_copy(const struct edit *e, struct remote *r) {
     cli_note(r->cli, "%s: sent as %lld; the original remains %s", e->what,
              (long long)reply_number(r->reply, "id", 0),
              e->is_kept ? "as a kept copy" : "a dead letter");
-    return out_one(r->cli, OUT_COLUMNS(columns), r->reply);
+    struct buf unconfirmed = {.max = SIZE_MAX};
+    confirmations_add(&unconfirmed, r->reply);
+    code = out_one(r->cli, OUT_COLUMNS(columns), r->reply);
+    if (code == CLI_DONE)
+        code = confirmations_await(r, e->queue, buf_span(&unconfirmed));
+    buf_release(&unconfirmed);
+    return code;
 }
 
 static bool is_unchanged(const struct edit *e) {
@@ -400,7 +407,9 @@ static const struct option_spec options[] = {
     PATCH_OPTION_SET(given.patch_args),
     PATCH_OPTION_REMOVE(given.patch_args),
     PATCH_OPTION_HEADER(given.patch_args),
-    {.name = "force", .flag = &given.force, .help = "send even if an edited copy was already sent"},
+    {.name = "force",
+     .flag = &given.force,
+     .help = "send even if an edited copy was already sent, or the topic is compacted"},
     OPTION_TOPIC(&given.topic),
     {.name = "dry-run",
      .flag = &given.is_dry_run,

@@ -113,8 +113,7 @@ static const struct option_spec options[] = {
     {.name = "without-evidence",
      .flag = &given.without_evidence,
      .is_whole = true,
-     .help =
-         "for a source's dead letters: pass the sample without evidence that a consumer took it"},
+     .help = "ask only for the send: the sample and the exit status need no proof"},
     {.name = "observe",
      .value = "DURATION",
      .seconds = &given.observe_seconds,
@@ -142,7 +141,8 @@ static const struct option_spec options[] = {
      .help = "send each message to its original queue; useful with a shared dead-letter queue"},
     {.name = "force",
      .flag = &given.force,
-     .help = "include dead letters that were edited or have reached the redrive limit"},
+     .help =
+         "include letters that were edited, have reached the redrive limit, or go to a compacted topic"},
     {.name = "clear-deaths", .flag = &given.clear_deaths, .help = "reset the x-death header"},
     PATCH_OPTION_SET(given.patch_args),
     PATCH_OPTION_REMOVE(given.patch_args),
@@ -216,14 +216,14 @@ const struct command redrive_command = {
     .summary = "Resend dead letters by id, or by filter with a canary sample",
     .usage = "QUEUE ID... | FILTER | --all [options]",
     .help =
-        "With ids, resends those letters at once and does not wait for their outcomes. Use - as the id to\n"
+        "With ids, resends those letters and does not wait for their outcomes. Use - as the id to\n"
         "read ids from standard input, one per line.\n\n"
         "With a filter or --all, the command shows the number of matches, asks for confirmation, and starts\n"
         "a server-side job. The job sends a sample first, then the rest unless too many are dead-lettered\n"
         "again. Later dead letters are excluded.\n"
         "--set and --remove send modified copies; removals are applied first. Ctrl-C stops\n"
-        "watching but does not stop the job. The exit status is 0 if all messages succeeded or were\n"
-        "passed on, 4 if none matched, and 3 otherwise. See nixie-redrive(1).\n",
+        "watching but does not stop the job. The exit status is 0 if every letter has proof of\n"
+        "its success, 4 if none matched, and 3 otherwise. See nixie-redrive(1).\n",
     .examples =
         "  nixie redrive emails 42 43\n"
         "  nixie redrive emails error:Timeout --sample 10 --rate 50 --stop-if 5% --reason 'fixed in 1.4.3'\n"

@@ -2,9 +2,9 @@
 #include "cli/commands/replay.h"
 
 #include "base/hash.h"
-#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/jobs/bulk.h"
+#include "cli/jobs/confirmations.h"
 #include "cli/jobs/job.h"
 #include "cli/jobs/send_check.h"
 #include "cli/options.h"
@@ -15,7 +15,8 @@
 static struct replay_options given;
 
 static struct buf checked = {.max = SIZE_MAX}; /* the hashes of the destinations that were shown */
-static bool is_fully_checked, is_outbound;
+static bool is_fully_checked;
+static struct buf unconfirmed = {.max = SIZE_MAX};
 
 static void write_body(struct remote *r, bool is_dry_run) {
     struct json_writer w;
@@ -70,9 +71,12 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
         return;
     /* Only the letters of a source or a dead-letter queue have several destinations. */
     is_fully_checked = is_own && json_get(r->reply, "topics") == NULL;
-    is_outbound |= member_is_true(r->reply, "outbound");
     buf_add(&checked, &hash, sizeof hash);
     send_check_show(r->cli, r->reply);
+}
+
+static void note_sent(const struct json *message) {
+    confirmations_add(&unconfirmed, message);
 }
 
 static const struct column check_columns[] = {
@@ -83,6 +87,7 @@ static const struct column check_columns[] = {
 static int run_replay(struct cli *cli, char **args) {
     struct verb verb = {.method = "POST",
                         .write = write_replay,
+                        .after = note_sent,
                         .columns = verb_columns,
                         .column_count = VERB_COLUMN_COUNT};
     const bool is_check_table = given.is_dry_run && dry_run_prints_table(cli);
@@ -92,13 +97,13 @@ static int run_replay(struct cli *cli, char **args) {
     }
     if ((is_check_table || !given.is_dry_run) && !cli->quiet)
         verb.before = check_destination;
-    int code = verb_run(&verb, cli, args);
-    if (code == 0 && is_outbound && !given.is_dry_run)
-        cli_note(
-            cli,
-            "sending continues in the background, and the broker may still refuse a letter; nixie show gives the outcome");
+    const int code = verb_run(&verb, cli, args);
+    const int sent = code == CLI_UNREACHABLE
+                         ? code
+                         : confirmations_await(cli->remote, args[0], buf_span(&unconfirmed));
     buf_release(&checked);
-    return code;
+    buf_release(&unconfirmed);
+    return code == CLI_DONE ? sent : code;
 }
 
 int replay_ids(struct cli *cli, char **args, const struct replay_options *replay) {
@@ -109,7 +114,8 @@ int replay_ids(struct cli *cli, char **args, const struct replay_options *replay
 static const struct option_spec options[] = {
     {.name = "force",
      .flag = &given.is_forced,
-     .help = "replay even if redrive_limit is reached or an edited copy was sent"},
+     .help =
+         "replay even if redrive_limit is reached, an edited copy was sent, or the topic is compacted"},
     {.name = "clear-deaths", .flag = &given.clears_deaths, .help = "reset the x-death header"},
     OPTION_TOPIC(&given.topic),
     {.name = "dry-run",

@@ -102,18 +102,15 @@ static void add_sample_row(const struct json *plan, struct buf *out) {
 static void add_evidence_row(const struct json *plan, struct buf *out) {
     if (!member_is_true(plan, "outbound") || job_number(plan, "sample") == 0)
         return;
-    const struct json *warnings = json_get(plan, "warnings");
-    bool is_blind = false;
-    for (size_t i = 0; json_is(warnings, JSON_ARRAY) && i < json_count(warnings); i++)
-        is_blind |= member_is_true(json_at(warnings, i), "blind");
+    const bool is_blind = send_check_find(plan, "blind") != NULL;
     begin_row("evidence", out);
     buf_add_str(
         out,
         member_is_true(plan, "without_evidence")
             ? "not required: the sample passes even if no consumer takes it\n"
         : is_blind
-            ? "a second failure would not be seen, so the job will stop after the sample; --without-evidence overrides that\n"
-            : "the job waits until the broker shows that a consumer took the letters; without proof, it goes slowly\n");
+            ? "no proof is possible, so the job will stop after the sample; --without-evidence overrides that\n"
+            : "the job waits until the broker shows that a consumer settled the letters; a sample without proof holds it\n");
 }
 
 static void add_observation_row(const struct json *plan, struct buf *out) {
@@ -380,6 +377,7 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     if (has_ambiguous && is_empty)
         return CLI_NOT_FOUND;
     b->planned = job_number(r->reply, "selected");
+    b->is_refused = send_check_predicts_refusal(r->reply);
     b->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     b->ages_from_ms = reply_number(r->reply, "ages_from_ms", OPTION_NOT_GIVEN);
     code = check_count(b, cli, r->reply);
@@ -418,6 +416,8 @@ static int make(const struct bulk *b, const struct cli *cli, struct remote *r,
         code = subject_check(&b->subject, r, b->subject.queue);
     if (code < 0)
         code = b->is_not_waiting ? print_started(b, cli, r->reply) : progress_follow(&progress);
+    if (code == CLI_DONE && b->is_not_waiting && b->is_refused)
+        code = send_check_report_refusal(cli, b->subject.queue);
     return progress_end(&progress, code);
 }
 

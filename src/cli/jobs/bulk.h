@@ -20,6 +20,7 @@ struct bulk {
     int64_t fence, ages_from_ms;
     int64_t count_max; /* the count that the user confirmed, or OPTION_NOT_GIVEN */
     uint64_t planned;  /* the number that the plan selected */
+    bool is_refused;   /* the plan shows that a destination will refuse its letters */
     /* how far to go */
     const char *progress;
     bool is_sure, is_dry_run, is_not_waiting;

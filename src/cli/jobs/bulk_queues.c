@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "cli/ask.h"
 #include "cli/jobs/job.h"
+#include "cli/jobs/send_check.h"
 #include "cli/out.h"
 #include "cli/text.h"
 #include "model/filter/filter_queue.h"
@@ -160,12 +161,12 @@ static bool has_letters_to_send(const struct part *part) {
 
 /* -1 if any queue has letters to send. */
 static int check_plans(const struct run *run, bool is_dry_run) {
-    int code = CLI_CONFLICT;
+    int code = CLI_DONE;
     for (const struct part *p = run->parts; p < run->parts + run->part_count; p++) {
         const int own = p->plan != NULL ? plan_skip_code(p->plan, is_dry_run) : CLI_CONFLICT;
         if (own < 0)
             return -1;
-        if (own == CLI_PARTLY)
+        if (own != CLI_DONE && code != CLI_PARTLY)
             code = own;
     }
     cli_error(run->cli, "all matches would be skipped");
@@ -267,6 +268,8 @@ static int report_all(struct run *run, const struct bulk *b, int code) {
             if (job_exit_code(part->job) != CLI_DONE)
                 code = CLI_PARTLY;
         }
+        if (b->is_not_waiting && send_check_predicts_refusal(part->plan))
+            code = send_check_report_refusal(run->cli, part->queue);
         if (run->cli->format == FORMAT_TABLE)
             job_print_counts(part->job);
         else

@@ -44,7 +44,14 @@ bool plan_selects_letters(const struct json *plan) {
     return job_number(plan, "remaining") > 0 || job_number(plan, "max_count") > 0;
 }
 
+/* The originals of edited letters, whose copies were sent in their place. */
+static uint64_t count_replaced(const struct json *job) {
+    return job_is_redrive(job) ? job_number(json_get(job, "skipped_by"), "edited") : 0;
+}
+
 int plan_skip_code(const struct json *plan, bool is_dry_run) {
+    if (count_replaced(plan) > 0 && count_replaced(plan) == job_number(plan, "selected"))
+        return CLI_DONE;
     if (!plan_selects_letters(plan))
         return CLI_CONFLICT;
     return is_dry_run && job_number(plan, "remaining") == 0 && !reply_is_incomplete(plan)
@@ -159,14 +166,21 @@ void job_add_skips(const struct json *job, struct buf *out) {
 
 /* -- the end --------------------------------------------------------------------------------- */
 
+/* A job without evidence asks only for the send. */
+static uint64_t count_unproven(const struct json *job) {
+    return member_is_true(job, "without_evidence") ? 0 : job_number(job, "unverified");
+}
+
 int job_exit_code(const struct json *job) {
     uint64_t selected = job_number(job, "selected");
-    if (job_state(job) != JOB_DONE || reply_text(job, "suspected_failure").n > 0)
+    if (job_state(job) != JOB_DONE || reply_text(job, "suspected_failure").n > 0 ||
+        count_unproven(job) > 0)
         return CLI_PARTLY;
     if (selected == 0)
         return CLI_NOT_FOUND;
     const uint64_t duplicates = member_is_true(job, "once") ? job_number(job, "discarded") : 0;
-    const uint64_t done = job_number(job, job_done_member(job)) + job_passed_on(job) + duplicates;
+    const uint64_t done = job_number(job, job_done_member(job)) + job_passed_on(job) + duplicates +
+                          count_replaced(job);
     return done == selected ? CLI_DONE : CLI_PARTLY;
 }
 
@@ -262,10 +276,7 @@ void job_advise(const struct cli *cli, const struct json *job) {
         buf_release(&queue);
     }
     if (job_is_over(job) && member_is_true(job, "outbound") && job_number(job, "unverified") > 0)
-        cli_note(
-            cli,
-            "the unverified letters can still fail, for example after the consumer's own retries; check nixie jobs %llu later",
-            id);
+        cli_note(cli, "the unverified letters can still fail; check nixie jobs %llu later", id);
     const struct json *returned = job_is_over(job) ? find_warning(job, "returned_copy") : NULL;
     if (returned != NULL) {
         struct buf text = {.max = TEXT_BYTES_MAX};
@@ -299,6 +310,11 @@ void job_print_counts(const struct json *job) {
              : job_state(job) == JOB_SAMPLING ? "The sample is waiting: "
                                               : "Waiting: ",
              &text);
+    if (count_unproven(job) > 0 && job_state(job) != JOB_STOPPED) {
+        buf_add_str(&text, "No proof for ");
+        text_add_counted(count_unproven(job), "letter", "letters", &text);
+        add_line(job, "missing_proof", ": ", &text);
+    }
     add_line(job, "suspected_failure", "Unverified letters may have failed: ", &text);
     add_line(job, "refusal", "The latest refusal: ", &text);
     (void)fwrite(text.p, 1, text.n, stdout);

@@ -32,8 +32,8 @@ void job_add_counts(const struct json *job, struct buf *out);
 /* Appends "2 at their redrive limit, 1 edited"; nothing when none is skipped. */
 void job_add_skips(const struct json *job, struct buf *out);
 
-/* CLI_DONE when all that was selected succeeded (or was discarded), CLI_PARTLY when not,
- * CLI_NOT_FOUND when nothing was selected. */
+/* CLI_DONE if every letter of a redrive has proof of its success, or every letter of another job was discarded. CLI_NOT_FOUND if
+ * nothing was selected; otherwise CLI_PARTLY. */
 int job_exit_code(const struct json *job);
 
 /* Notes on standard error what to do after a stop or a refusal. */

@@ -1,5 +1,6 @@
 #include "cli/jobs/send_check.h"
 
+#include "base/json_member.h"
 #include "cli/jobs/job.h"
 #include "cli/jobs/progress.h"
 #include "cli/text.h"
@@ -38,4 +39,24 @@ void send_check_show(const struct cli *cli, const struct json *check) {
         (void)fwrite(text.p, 1, text.n, stderr);
     buf_release(&text);
     warnings_say(&(struct warnings){.n = 0}, cli, check);
+}
+
+const struct json *send_check_find(const struct json *check, const char *flag) {
+    const struct json *warnings = member_array(check, "warnings");
+    for (size_t i = 0; i < json_count(warnings); i++)
+        if (member_is_true(json_at(warnings, i), flag))
+            return json_at(warnings, i);
+    return NULL;
+}
+
+bool send_check_predicts_refusal(const struct json *plan) {
+    return send_check_find(plan, "missing") != NULL ||
+           (send_check_find(plan, "compacted") != NULL && !member_is_true(plan, "force"));
+}
+
+int send_check_report_refusal(const struct cli *cli, const char *queue) {
+    cli_error(cli,
+              "%s: the job has started, but a destination will refuse its letters; they stay dead",
+              queue);
+    return CLI_PARTLY;
 }

@@ -7,6 +7,12 @@
 void send_check_add_topics(const struct json *check, struct buf *out);
 /* Prints the destinations and the warnings on standard error, unless the command is quiet. */
 void send_check_show(const struct cli *cli, const struct json *check);
+/* The first warning that has this flag, or NULL. */
+const struct json *send_check_find(const struct json *check, const char *flag);
+/* True if a destination of the plan is missing, or needs the --force that the plan lacks. */
+bool send_check_predicts_refusal(const struct json *plan);
+/* Says so for a job that nobody waits for, and returns the exit code. */
+int send_check_report_refusal(const struct cli *cli, const char *queue);
 
 #define OPTION_TOPIC(to)                                                                           \
     {                                                                                              \

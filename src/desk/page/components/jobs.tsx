@@ -39,7 +39,7 @@ export const JobBadge = ({ job }: { job: Job }) =>
   job.awaiting_approval ? (
     <Badge tone="good">Sample finished</Badge>
   ) : (
-    <Badge tone={job.state === 'done' && (job.died_again || job.skipped_by.refused) ? 'warn' : STATE_TONES[job.state]}>
+    <Badge tone={job.state === 'done' && (job.died_again || job.unverified || job.skipped_by.refused) ? 'warn' : STATE_TONES[job.state]}>
       {capitalize(job.state)}
     </Badge>
   );

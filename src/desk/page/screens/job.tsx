@@ -221,6 +221,7 @@ const Details = ({ job, causes }: Data) => (
           <Fact label="Stops if">{job.stop_if != null && `More than ${percent(job.stop_if)} fail again`}</Fact>
         </>
       )}
+      <Fact label="No proof">{job.state !== 'stopped' && job.missing_proof && withPeriod(job.missing_proof)}</Fact>
       <Fact label="Skipped">{skipSummary(job)}</Fact>
     </Facts>
   </Card>
