@@ -2,13 +2,14 @@
  * for each cohort, and its reports decide when the letters stop being open. Loop thread.
  *
  * C1 After a proof, a cohort closes when the known retries are over. If a failure could still go unseen, it is unverified.
- * C2 Without proof, it closes as unverified after one observation period with an active consumer.
+ * C2 Otherwise it closes after one observation period with an active consumer. It is unverified, unless the broker's counters then show
+ *    that the consumers have settled it.
  * C3 It does not close while the source cannot collect returns, or while its consumer is behind. Unless the job is adaptive, a consumer
  *    that makes no progress for too long ends that wait: the cohort is unverified, and a sample fails.
  * C4 A job without a sample needs no evidence. Its letters keep their timers only while no observer runs.
  * C5 Cohorts are not durable. After a restart, the sent letters of each destination form a new one.
  * C6 A queue with N messages has at most N of the letters. The others are consumed: they stay open, because it is unknown which they
- *    are, but the window counts them as successes.
+ *    are, but the window counts them as successes, and as many close with a proof.
  * C7 If the broker proves single letters, they form a cohort of their own, and do not wait for the others.
  * C8 No letter closes or counts as consumed before the time that a late return of its topic has taken (return_time.h).
  *
@@ -27,6 +28,7 @@ bool engine_cohort_is_undecided(const struct engine *e, uint64_t id);
 struct cohort_view {
     struct send_targets targets; /* one, with the job's death times; the caller releases it */
     struct span sent_ids; /* the broker's, each with a NUL. Valid until the next engine call */
+    int64_t sent_at;      /* of its first open letter, in server time */
     bool needs_evidence;  /* the job has a sample */
     bool follows_sample;  /* and that sample has passed */
     bool is_last;         /* the job has no further letters to send */
@@ -39,9 +41,9 @@ struct cohort_report {
     struct span reason;     /* unless proven; UTF-8 */
     int64_t wait_ms;        /* proven: the time for retries; otherwise the observation period */
     const char *wait_basis; /* a static noun phrase, or NULL */
-    bool may_miss_failures; /* C1 */
+    bool is_settled;        /* C2 */
+    struct span doubt;      /* C1: why a failure could go unseen, or empty; UTF-8 */
     uint64_t depth;         /* as in struct source_cohort */
-    uint64_t open_max;      /* as in struct source_destination */
     int64_t
         return_ms; /* the time for retries of a letter that has left the queue, or is in `proven` */
     bool has_advanced;  /* the consumer, since the previous reading */

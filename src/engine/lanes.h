@@ -24,6 +24,7 @@ struct round_letter {
     struct redrive_mark mark;
     uint32_t attempt;   /* for redrive_mark_add_attempt */
     bool may_be_repeat; /* an earlier attempt may have reached the broker */
+    bool is_forced;     /* by its job, replay or edit. A restart forgets that for the last two */
     bool
         is_duplicate; /* another letter of the same record was sent: report it as sent without sending it */
     struct hash128 record; /* all zero if it has no identity */
@@ -44,6 +45,8 @@ struct send_round {
     int64_t began_at;        /* on the request's clock */
     int64_t death_ms; /* death_times_estimate_ms of its job; -1 without one, or after its sample */
     int64_t observe_ms; /* the setting of its job, or 0 */
+    struct span
+        obstacle; /* set by the sender: why the destination has no room for untried letters; UTF-8 */
     struct round_letter *letters;
     size_t count, recorded;
     bool is_ending;

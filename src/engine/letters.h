@@ -434,7 +434,8 @@ struct job_view {
     struct span refusal;     /* the broker's latest, or empty; lost in a restart */
     /* Why some unverified letters have probably failed, or empty; lost in a restart. */
     struct span suspected_failure;
-    uint64_t new_since; /* letters that match and died after the fence, now */
+    struct span missing_proof; /* why the unverified letters have none, and what would give it */
+    uint64_t new_since;        /* letters that match and died after the fence, now */
     bool new_since_is_complete;
     int64_t created_at, changed_at, ended_at; /* 0 = not ended */
     struct job_warnings warnings;

@@ -1,6 +1,7 @@
 /* The result of one reading of a broker about letters that were sent to it (src/sources/README.md#evidence). */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum evidence {
@@ -11,6 +12,11 @@ enum evidence {
     EVIDENCE_PROVEN,  /* final: the consumer's position has passed them, or the queue is empty */
     EVIDENCE_UNAVAILABLE, /* final: the broker cannot tell, or a failure would not return */
 };
+
+/* True if a message that has left its queue at this age may have expired. The age is never exact. */
+static inline bool evidence_may_have_expired(int64_t age_ms, int64_t ttl_ms) {
+    return ttl_ms >= 0 && age_ms >= ttl_ms - ttl_ms / 10;
+}
 
 #define DEATH_TIME_CAUSES 64
 

@@ -58,7 +58,8 @@ void source_destination_report(struct source_destination *d, enum source_finding
     va_end(args);
     if (kind == FINDING_BLIND && d->blind[0] == '\0')
         snprintf(d->blind, sizeof d->blind, "%.*s", SOURCE_TEXT_MAX - 1, text);
-    d->may_lack_way_back |= kind == FINDING_NO_WAY_BACK;
+    if (kind == FINDING_NO_WAY_BACK && d->no_way_back[0] == '\0')
+        snprintf(d->no_way_back, sizeof d->no_way_back, "%.*s", SOURCE_TEXT_MAX - 1, text);
     buf_add_byte(&d->findings, (uint8_t)kind);
     buf_add(&d->findings, text, strlen(text) + 1);
 }

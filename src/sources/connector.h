@@ -175,6 +175,7 @@ struct source_delivery {
     /* `topic` is origin.read_from: the record goes back as it was collected, with its failure headers and no new mark. */
     bool is_return;
     bool may_be_repeat; /* an earlier attempt may have reached the broker */
+    bool is_forced;     /* it may go to a compacted topic */
 
     enum source_outcome outcome; /* preset to SOURCE_RETRY */
     /* Sent: the broker's id of the new record, if a dead letter can name it (`sent_id`). Otherwise the error. */
@@ -226,21 +227,20 @@ struct source_destination {
         int64_t retry_ms; /* as in struct source_cohort */
         int64_t sample_retry_ms; /* the minimum that is assumed until a sample has passed */
     } forecast;
-    /* Set by inspect(): half of the free places, and at least 1, if the queue has a limit; otherwise 0. */
-    uint64_t open_max;
     /* Written by source_destination_report. */
-    struct buf findings;         /* each a kind (1 byte) and a text with its NUL */
-    char blind[SOURCE_TEXT_MAX]; /* the first FINDING_BLIND, or empty */
-    bool may_lack_way_back;      /* it has a FINDING_NO_WAY_BACK */
+    struct buf findings;               /* each a kind (1 byte) and a text with its NUL */
+    char blind[SOURCE_TEXT_MAX];       /* the first FINDING_BLIND, or empty */
+    char no_way_back[SOURCE_TEXT_MAX]; /* the first FINDING_NO_WAY_BACK, or empty */
 };
 
 enum source_finding {
     FINDING_NOTE,
-    FINDING_WARNING, /* known to go wrong here: compaction, other subscribers */
-    FINDING_MISSING, /* a warning that the destination does not exist, or cannot be reached */
+    FINDING_WARNING,   /* known to go wrong here, such as other subscribers */
+    FINDING_MISSING,   /* a warning that the destination does not exist, or cannot be reached */
+    FINDING_COMPACTED, /* a warning that only forced letters are sent */
     /* A warning that the broker's routes would not return a second failure. An application may, so the letters are only unverified. */
     FINDING_NO_WAY_BACK,
-    /* A warning that the broker would deliver nothing, or that the source no longer reads the letters' queue. No sample passes. */
+    /* A warning that no proof is possible, for example because the broker would deliver nothing. No sample passes. */
     FINDING_BLIND,
 };
 /* The text is a whole sentence that names the destination. */
@@ -250,15 +250,35 @@ void source_destination_report(struct source_destination *d, enum source_finding
 /* For a topic with several partitions: reports letters with a key whose partition is unknown. */
 void source_destination_check_partitions(struct source_destination *d);
 
+/* The settings of a destination with which a send could do harm (sources/room.h). */
+struct destination_limits {
+    int64_t messages_max, bytes_max, ttl_ms; /* -1: none */
+    bool is_compacted;
+};
+#define DESTINATION_UNLIMITED ((struct destination_limits){-1, -1, -1, false})
+
+/* A reading of a destination that has a length limit or a time to live. */
+struct destination_load {
+    int64_t messages;        /* that count against these limits; -1: the broker does not tell */
+    int64_t message_bytes;   /* their average size; 0: unknown */
+    int64_t lag_ms;          /* until `messages` includes a send */
+    bool includes_delivered; /* `messages` falls only when a consumer settles one */
+    bool lacks_consumer;     /* the broker shows that there is none */
+    int64_t settled;         /* a counter of the messages that consumers have settled; -1: none */
+    int64_t statistics_at;   /* the connector's own, to read expensive figures less often */
+};
+
 /* Letters that a job sent to one destination at about the same time. The broker has confirmed all of them. */
 struct source_cohort {
     const struct source_destination *destination;
     const struct span *sent_ids; /* the deliveries' results; none after a restart */
     size_t sent_id_count;
     bool needs_evidence, follows_sample; /* as in struct cohort_view */
+    int64_t age_ms;                      /* since the first of them was sent */
     struct buf state;                    /* the connector's, between calls; empty at first */
 
     enum evidence evidence;
+    bool is_settled; /* with EVIDENCE_ACTIVE: the observation period ends with a proof */
     /* Unless proven: a clause such as "the queue orders has no consumer". */
     char reason[SOURCE_TEXT_MAX];
     int64_t retry_ms; /* how much longer retries can delay a second death; 0: unknown or none */
@@ -330,6 +350,13 @@ struct connector {
      * writer_close() returns. A handle serves any topic, and never creates one. */
     bool (*send)(void *writer, struct source_delivery *deliveries, size_t count);
     void (*writer_close)(void *writer);
+    /* Optional: called before a round, at most every few seconds, with its first delivery. The limits hold the previous result, or
+     * DESTINATION_UNLIMITED, and stay unchanged if the broker does not tell. */
+    bool (*read_limits)(void *writer, const struct source_delivery *first,
+                        struct destination_limits *limits);
+    /* Required if read_limits() can find a length limit or a time to live. The load holds the previous reading. */
+    bool (*read_load)(void *writer, const struct source_delivery *first,
+                      struct destination_load *load);
     /* The check before a send: reports the findings about any number of destinations. Changes nothing on the broker. */
     bool (*inspect)(void *writer, struct source_destination *destinations, size_t count);
     /* Reads the progress of a cohort's consumer. Called at most once a second, until the cohort is decided. */

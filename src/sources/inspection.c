@@ -97,8 +97,13 @@ static bool lacks_retry_time(const struct source_destination *d) {
            d->observe_ms + d->framework_retry_ms + d->forecast.retry_ms + d->late_return_ms == 0;
 }
 
-bool destination_may_miss_failures(const struct source_destination *d) {
-    return d->may_lack_way_back || lacks_retry_time(d);
+const char *destination_doubt(const struct source_destination *d) {
+    if (d->no_way_back[0] != '\0')
+        return d->no_way_back;
+    return lacks_retry_time(d)
+               ? "the letters show retries of unknown length, so a failure may still return; "
+                 "declare their length with --observe, on the redrive or the source"
+               : NULL;
 }
 
 bool inspection_run(struct inspection *in, const struct connector *connector,
@@ -106,8 +111,7 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
     const struct source_config *config = context->config;
     for (struct source_destination *d = in->destinations; d < in->destinations + in->count; d++) {
         buf_clear(&d->findings);
-        d->blind[0] = '\0';
-        d->may_lack_way_back = false;
+        d->blind[0] = d->no_way_back[0] = '\0';
         if (d->is_return)
             continue;
         if (in->blindness != NULL)
@@ -126,8 +130,8 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
     for (struct source_destination *d = in->destinations; d < in->destinations + in->count; d++)
         if (lacks_retry_time(d))
             source_destination_report(
-                d, FINDING_NOTE,
-                "The letters for %.*s show retries of unknown length, so they will end as unverified. If you know the length, pass --observe.",
+                d, FINDING_WARNING,
+                "The letters for %.*s show retries of unknown length, so they will end as unverified, and a sample holds the job. Declare the length with --observe.",
                 (int)d->topic.n, d->topic.p);
     return true;
 }

@@ -20,8 +20,8 @@ void inspection_release(struct inspection *in);
 /* Adds the findings that hold for every broker, and those of the connector. False after source_fail(). */
 bool inspection_run(struct inspection *in, const struct connector *connector,
                     struct source_context *context, void *writer);
-/* After a run: true if even a proof leaves the letters unverified. */
-bool destination_may_miss_failures(const struct source_destination *d);
+/* After a run: why even a proof leaves the letters unverified, or NULL. */
+const char *destination_doubt(const struct source_destination *d);
 
 struct return_time {
     int64_t ms;

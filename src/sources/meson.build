@@ -11,6 +11,7 @@ sources_files = files(
   'polling.c',
   'registry.c',
   'rest.c',
+  'room.c',
   'skip_request.c',
   'stored_record.c',
   'stream.c',
@@ -75,6 +76,7 @@ sources_files = files(
   'pulsar/reader.c',
   'pulsar/record.c',
   'pulsar/writer.c',
+  'runner/admission.c',
   'runner/batch.c',
   'runner/budget.c',
   'runner/dead_queues.c',
@@ -126,6 +128,8 @@ if get_option('amqp')
     'rabbitmq/client.c',
     'rabbitmq/copy.c',
     'rabbitmq/destination.c',
+    'rabbitmq/evidence.c',
+    'rabbitmq/limits.c',
     'rabbitmq/management.c',
     'rabbitmq/message.c',
     'rabbitmq/probe.c',
@@ -137,6 +141,7 @@ if get_option('amqp')
     'rabbitmq/statistics.c',
     'rabbitmq/subscription.c',
     'rabbitmq/topology.c',
+    'rabbitmq/waits.c',
     'rabbitmq/writer.c',
   )
 else

@@ -309,6 +309,7 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
     } else if (j->state == JOB_WAITING || j->waiting_for.n > 0) {
         view_text_or_null(w, "waiting_for", j->waiting_for);
     }
+    view_text_if_any(w, "missing_proof", j->missing_proof);
     if (j->suspected_failure.n > 0)
         view_text_or_null(w, "suspected_failure", j->suspected_failure);
     if (shown != SHOWN_LISTED) {

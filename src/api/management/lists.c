@@ -64,6 +64,20 @@ static void end_object(struct listing *l, struct json_writer *w) {
 
 /* -- queues, exchanges and bindings ------------------------------------------------------------ */
 
+struct consumer_details {
+    struct json_writer *writer;
+    struct span queue;
+};
+
+static void add_consumer_details(void *ctx, const struct consumer_info *c) {
+    const struct consumer_details *details = ctx;
+    if (!span_equal(c->queue, details->queue))
+        return;
+    json_begin(details->writer, '{');
+    write_consumer(details->writer, c);
+    json_end(details->writer, '}');
+}
+
 static void add_queue(void *ctx, struct span name) {
     struct listing *l = ctx;
     struct queue_view q;
@@ -80,6 +94,14 @@ static void add_queue(void *ctx, struct span name) {
     struct queue_totals totals = {0};
     queue_totals_add(&totals, l->service, service_now(l->service), &q);
     write_queue(w, &q, &amqp, &totals);
+    if (l->form == AS_OBJECT) {
+        json_name(w, "consumer_details");
+        json_begin(w, '[');
+        connections_visit(l->service,
+                          &(struct connection_visitor){.consumer = add_consumer_details,
+                                                       .ctx = &(struct consumer_details){w, name}});
+        json_end(w, ']');
+    }
     end_object(l, w);
 }
 

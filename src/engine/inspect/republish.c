@@ -8,6 +8,8 @@
 #include "engine/store/read.h"
 #include "model/metadata/told.h"
 
+#include <stdio.h>
+
 #define OWN_RETRY_FORMAT 7 /* older nodes do not expect a dead letter that is open in a job */
 /* A periodic job repeats for ever, so a redrive waits only for a few repeats in a row, and not for slow ones. */
 #define REPEATS_MAX 5
@@ -268,6 +270,19 @@ struct copy_match republish_match(struct engine *e, const struct copy_query *que
     if (!shows_failure)
         cast_doubt(e, match.original, match.kind == COPY_SUSPECT);
     return match;
+}
+
+void republish_note_passed_on(struct engine *e, const struct slot *s, const struct queue *to) {
+    struct job *j = republish_job_of(e, s);
+    if (!j)
+        return;
+    char text[LIMIT_QUEUE_NAME + 200] =
+        "their consumer keeps publishing them to their own queue, so a retry cannot be told from a periodic job";
+    if (to)
+        snprintf(text, sizeof text,
+                 "their consumer published them to the queue %.*s" PASSED_ON_ADVICE,
+                 (int)to->name_bytes, (const char *)to->name);
+    text_replace(&j->sending.missing_proof, span_str(text));
 }
 
 static void note_lost_copy(struct engine *e, const struct slot *s, enum copy_kind kind) {

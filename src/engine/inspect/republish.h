@@ -65,3 +65,8 @@ void republish_note_unrouted(struct engine *e, const struct publisher *publisher
 bool republish_has_lost_retry(const struct engine *e, const struct slot *s);
 /* Tells the job of `s` what its copies have shown. `ack` is its acknowledgement, after the transition. */
 void republish_note_ack(struct engine *e, const struct slot *s, const struct record_state *ack);
+
+#define PASSED_ON_ADVICE                                                                           \
+    "; declare error_queue=true on that queue if it stores failures, or role=work if it is the next stage"
+/* Tells the job of `s`, if any, where a copy went that it does not follow. `to` is NULL if the copy returns to its queue. */
+void republish_note_passed_on(struct engine *e, const struct slot *s, const struct queue *to);

@@ -153,7 +153,8 @@ static struct copy_route route_of(void *ctx, const struct slot *original) {
         c->returns = route_returns(e, c->queue, &r, home);
         const int64_t moves_at =
             c->queue == home ? r.image.next_at : MAX(r.image.next_at, r.image.expires_at);
-        const bool has_workers = role.role == QUEUE_ROLE_WORK && role.has_workers;
+        const bool has_workers = role.role == QUEUE_ROLE_WORK &&
+                                 (role.has_workers || c->queue->effective.role == QUEUE_ROLE_WORK);
         const bool is_relayed =
             !c->returns && !has_workers && route_expires_to_relay(e, c->queue, &r);
         c->reaches_worker = has_workers || is_relayed;
@@ -209,6 +210,8 @@ static void hand_over(struct succession *n, enum successor_kind kind, const stru
     struct engine *e = n->batch->engine;
     if (kind != SUCCESSOR_FORWARD)
         (void)route_of(n, s);
+    if (kind == SUCCESSOR_PASSED_ON)
+        republish_note_passed_on(e, s, n->route.returns ? NULL : n->copies->queue);
     size_t heirs = 0;
     bool has_failed = kind == SUCCESSOR_FAILURE_COPY;
     /* Its only copy takes over as a dead letter, in error_queue_append. */

@@ -42,8 +42,7 @@ static enum err find_to_send(const struct engine *e, struct span queue, uint64_t
 /* Makes such a message a dead letter, if it is none. */
 static enum err recall_if_sent(struct engine *e, const struct slot *s, int64_t now,
                                const struct act *act) {
-    enum err err =
-        slot_is_observed(&e->st, s) ? outbound_end_observation(e, s, now, ON_UNVERIFIED) : OK;
+    enum err err = slot_is_observed(&e->st, s) ? outbound_end_observation(e, s, now, false) : OK;
     return err == OK && s->is_kept_copy ? kept_recall(e, s, now, act) : err;
 }
 

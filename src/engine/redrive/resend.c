@@ -603,7 +603,7 @@ enum err resend_commit(struct engine *e, struct resend_plan *p, struct span acto
         if (entry)
             append_audit(e, entry);
         log_frame_end(e->log);
-        lanes_add(e, resend_id(p));
+        lanes_add(e, resend_id(p), p->request.force);
     }
     carry_release(&history);
     return err;

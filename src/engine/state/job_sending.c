@@ -10,6 +10,7 @@ void cohort_remove(struct cohort **link) {
     buf_release(&c->members);
     buf_release(&c->sent_ids);
     free(c->reason);
+    free(c->doubt);
     free(c);
 }
 
@@ -43,6 +44,7 @@ void job_sending_release(struct job_sending *s) {
     free(s->sample_obstacle);
     free(s->waiting_for);
     free(s->suspected_failure);
+    free(s->missing_proof);
     buf_release(&s->closings);
     buf_release(&s->late_retries);
     buf_release(&s->taken_from);

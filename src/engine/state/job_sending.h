@@ -44,8 +44,8 @@ struct cohort {
     int64_t period_ms;            /* the total that it needs */
     enum evidence evidence;       /* of the latest reading */
     const char *wait_basis;       /* as in struct cohort_report */
-    bool may_miss_failures;
-    char *reason;
+    bool is_settled;
+    char *reason, *doubt;
     uint64_t depth; /* a reported depth that has not been applied yet, or 0 */
     int64_t depth_at,
         depth_due_at;  /* that reading, and when the failures before it have returned */
@@ -73,7 +73,6 @@ struct job_sending {
 
     struct cohort *cohorts; /* the newest */
     uint64_t consumed;      /* their total */
-    uint64_t open_max;      /* the most awaited letters that a destination has room for, or 0 */
     uint32_t cohorts_created;
     bool are_cohorts_restored, ignores_timers, has_evidence;
     bool has_single_proofs; /* like `consumed`, it lets a sample pass with open letters */
@@ -81,7 +80,7 @@ struct job_sending {
     char *waiting_for;
     int64_t wait_ms;  /* until that wait ends; 0: unknown */
     uint64_t untaken; /* members of its cohorts that are not known to have reached a consumer */
-    char *suspected_failure; /* as in struct job_view, or NULL */
+    char *suspected_failure, *missing_proof; /* as in struct job_view, or NULL */
 
     /* engine/return_time.h */
     struct death_times death_times;

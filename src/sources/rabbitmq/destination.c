@@ -1,123 +1,35 @@
 #include "sources/rabbitmq/destination.h"
 
-#include "base/clock.h"
-#include "sources/depth.h"
-#include "sources/dialects.h"
+#include "model/metadata/envelope.h"
 #include "sources/rabbitmq/statistics.h"
-#include "sources/rabbitmq/topology.h"
+#include "sources/rabbitmq/waits.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/param.h>
 
 #define TEXT(span) (int)(span).n, (span).p
 
 enum { GROUP_MAX = 64, EXAMPLES_MAX = 32 };
-enum { COHORT_AGE_MS = 600000 };                               /* assumed at its first reading */
-enum { RETRY_QUEUE_MAX_MS = 120000, RETRY_QUEUE_PASSES = 10 }; /* a busy one is never empty */
-enum { POLLING_MS = 5000 }; /* for a worker to fetch a message with basic.get */
 
-/* -- what the letters and the topology tell -------------------------------------------------- */
-
-/* Otherwise its consumer published it to the dead-letter queue, and will do so again. */
-static bool was_dead_lettered_by_broker(const struct source_record *r) {
-    return rabbit_message_death_reason(r) != REASON_NONE;
+static void check_acknowledgements(const struct rabbit_client *c, struct source_destination *d) {
+    struct rabbit_figures f;
+    if (!rabbit_has_management(c->context->config))
+        source_destination_report(
+            d, FINDING_WARNING,
+            "Without the option management-url, Nixie sees neither the limits of the queue %.*s nor a proof. "
+            "The letters will end as unverified, and a sample holds the job.",
+            TEXT(d->topic));
+    else if (rabbit_figures_read(c, d->topic, &f) && f.has_auto_ack)
+        source_destination_report(
+            d, FINDING_BLIND, "A consumer of the queue %.*s " RABBIT_AUTO_ACK ".", TEXT(d->topic));
 }
-
-static struct span example_key(const struct source_destination *d, size_t i) {
-    return i < d->example_count
-               ? rabbit_message_routing_key(&d->examples[i], d->topic, d->is_return)
-               : d->topic;
-}
-
-/* The waits that the letter's history names, with the times to live of their queues. */
-static int64_t history_ms(const struct rabbit_topology *t, const struct source_record *r,
-                          struct span queue) {
-    struct rabbit_wait waits[RABBIT_WAITS_MAX];
-    const size_t count = rabbit_message_waits(r, queue, waits);
-    for (struct rabbit_wait *w = waits; w < waits + count; w++) {
-        struct rabbit_settings s;
-        if (w->ms == 0 && rabbit_topology_settings(t, w->queue, &s))
-            w->ms = MIN(MAX(s.ttl_ms, 0), RABBIT_RETRY_MS_MAX);
-    }
-    return rabbit_waits_total_ms(waits, count,
-                                 was_dead_lettered_by_broker(r) ? 0 : r->origin.attempts);
-}
-
-static int64_t retry_ms(const struct rabbit_topology *t, const struct source_destination *d) {
-    int64_t longest = 0;
-    for (size_t i = 0; i < d->example_count; i++) {
-        const struct source_record *r = &d->examples[i];
-        int64_t ms = history_ms(t, r, d->topic);
-        if (t->bindings != NULL && was_dead_lettered_by_broker(r)) {
-            const struct rabbit_fate fate = rabbit_topology_trace(t, d->topic, example_key(d, i));
-            ms = MAX(ms,
-                     fate.wait_ms * (fate.loops ? MIN(MAX(r->origin.attempts, 1), UINT16_MAX) : 1));
-        }
-        longest = MAX(longest, ms);
-    }
-    return MIN(longest, RABBIT_RETRY_MS_MAX);
-}
-
-static int64_t delayed_retry_ms(const struct rabbit_topology *t, struct span queue) {
-    struct rabbit_settings s;
-    return rabbit_topology_settings(t, queue, &s) ? s.delayed_retry_ms : 0;
-}
-
-/* Neither AMQP nor the letter shows whether the broker delayed the deliveries up to its limit. */
-static bool shows_retries(const struct rabbit_topology *t, const struct source_record *r,
-                          struct span queue) {
-    struct rabbit_wait waits[RABBIT_WAITS_MAX];
-    return rabbit_message_waits(r, queue, waits) > 0 ||
-           (!rabbit_has_management(t->config) &&
-            rabbit_message_death_reason(r) == REASON_DELIVERY_LIMIT);
-}
-
-/* For a queue without a consumer: the queue to which it passes expired messages, or an empty span. Without the topology,
- * it is the queue that the routing key of an expired letter may name. */
-static struct span queue_after_wait(const struct rabbit_topology *t,
-                                    const struct source_destination *d) {
-    struct rabbit_hop hop = {.queue = d->topic, .key = example_key(d, 0)};
-    const bool has_expired = d->example_count > 0 && rabbit_expired_in(&d->examples[0], d->topic);
-    struct rabbit_settings s;
-    if (t->bindings == NULL || !rabbit_topology_settings(t, d->topic, &s))
-        return has_expired && !span_equal(hop.key, d->topic) ? hop.key : (struct span){0};
-    if (!has_expired && s.ttl_ms < 0)
-        return (struct span){0};
-    const struct span next = rabbit_topology_trace(t, hop.queue, hop.key).next.queue;
-    return source_names_match(t->config->dead, next) ? span_of(NULL, 0) : next;
-}
-
-/* These workers fetch with basic.get, so RabbitMQ does not count them as consumers. */
-static bool has_polling_framework(const struct rabbit_topology *t,
-                                  const struct source_destination *d) {
-    const struct span name = span_str(
-        d->example_count > 0 ? source_dialect_framework(t->config, &d->examples[0]) : NULL);
-    return span_equal_str(name, "symfony") || span_equal_str(name, "laravel");
-}
-
-/* How long a letter can wait in the queue. RABBIT_RETRY_MS_MAX if no limit is known. */
-static int64_t shortest_ttl_ms(const struct rabbit_topology *t,
-                               const struct source_destination *d) {
-    struct rabbit_settings s = {.ttl_ms = -1, .max_length = -1};
-    (void)rabbit_topology_settings(t, d->topic, &s);
-    int64_t shortest = s.ttl_ms >= 0 ? MIN(s.ttl_ms, RABBIT_RETRY_MS_MAX) : RABBIT_RETRY_MS_MAX;
-    for (size_t i = 0; i < d->example_count; i++) {
-        const int64_t ttl_ms = rabbit_message_ttl_ms(&d->examples[i]);
-        if (ttl_ms >= 0 && ttl_ms < shortest)
-            shortest = ttl_ms;
-    }
-    return s.max_length == 0 ? 0 : shortest;
-}
-
-/* -- the check ------------------------------------------------------------------------------- */
 
 static void check_consumers(const struct rabbit_topology *t, struct source_destination *d,
                             const struct rabbit_request *queue) {
     if (queue->messages < 0 || queue->consumers > 0 ||
-        (has_polling_framework(t, d) && shortest_ttl_ms(t, d) > COHORT_AGE_MS))
+        (d->example_count > 0 && rabbit_has_polling_framework(t->config, d->examples)))
         return;
-    const struct span next = queue_after_wait(t, d);
+    const struct span next = rabbit_queue_after_wait(t, d);
     if (next.n == 0)
         source_destination_report(
             d, FINDING_WARNING, "The queue %.*s has no consumer, so the letters will wait for one.",
@@ -129,71 +41,77 @@ static void check_consumers(const struct rabbit_topology *t, struct source_desti
             TEXT(d->topic), t->bindings != NULL ? "is" : "may be", TEXT(next));
 }
 
-/* How many messages the queue's limits allow, or -1. */
-static int64_t count_places(const struct rabbit_settings *s, size_t typical_bytes) {
-    if (s->max_bytes < 0 || typical_bytes == 0)
-        return s->max_length;
-    const int64_t by_bytes = s->max_bytes / (int64_t)typical_bytes;
-    return s->max_length >= 0 ? MIN(s->max_length, by_bytes) : by_bytes;
+static void check_length(const struct rabbit_settings *s, struct source_destination *d,
+                         const struct rabbit_request *queue) {
+    const uint64_t count = (uint64_t)MAX(queue->messages, 0) + d->letters;
+    const uint64_t bytes = d->example_count > 0 ? count * d->examples[0].value.n : 0;
+    const uint64_t parts = d->is_return ? 1 : 2;
+    const bool is_by_count = s->max_length >= 0 && count > (uint64_t)s->max_length / parts;
+    if (is_by_count || (s->max_bytes >= 0 && bytes > (uint64_t)s->max_bytes / parts))
+        source_destination_report(
+            d, d->is_return ? FINDING_WARNING : FINDING_NOTE,
+            "The queue %.*s holds %" PRId64 " messages, and has a limit of %" PRId64 " %s. %s",
+            TEXT(d->topic), queue->messages, is_by_count ? s->max_length : s->max_bytes,
+            is_by_count ? "messages" : "bytes",
+            d->is_return ? "The letters that do not fit stay in Nixie."
+                         : "Letters are sent only while it is less than half full.");
 }
 
-static void check_length(const struct rabbit_topology *t, struct source_destination *d,
+static void check_expiry(const struct rabbit_settings *s, struct source_destination *d,
                          const struct rabbit_request *queue) {
-    struct rabbit_settings s;
-    if (rabbit_topology_settings(t, d->topic, &s)) {
-        const uint64_t total = (uint64_t)MAX(queue->messages, 0) + d->letters;
-        const size_t typical_bytes = d->example_count > 0 ? d->examples[0].value.n : 0;
-        const char *overflow = s.drops_head ? "drops the oldest (drop-head)" : "rejects new ones";
-        const char *loss = s.drops_head && s.dead_letter_exchange.p == NULL
-                               ? " It has no dead-letter exchange, so dropped messages are lost."
-                               : "";
-        const int64_t places = count_places(&s, typical_bytes);
-        if (places >= 0)
-            d->open_max = (uint64_t)MAX((places - MAX(queue->messages, 0)) / 2, 1);
-        if (s.max_length >= 0 && total > (uint64_t)s.max_length)
-            source_destination_report(d, FINDING_WARNING,
-                                      "The queue %.*s holds %" PRId64 " of at most %" PRId64
-                                      " messages, and %s when it is full.%s",
-                                      TEXT(d->topic), queue->messages, s.max_length, overflow,
-                                      loss);
-        else if (s.max_bytes >= 0 && total * typical_bytes > (uint64_t)s.max_bytes)
-            source_destination_report(d, FINDING_WARNING,
-                                      "The queue %.*s may exceed its limit of %" PRId64
-                                      " bytes, and %s when it is full.%s",
-                                      TEXT(d->topic), s.max_bytes, overflow, loss);
-        return;
-    }
-    for (size_t i = 0; i < d->example_count; i++) {
-        if (rabbit_message_death_reason(&d->examples[i]) == REASON_MAX_LENGTH &&
-            span_equal(d->examples[i].origin.topic, d->topic)) {
-            source_destination_report(
-                d, FINDING_WARNING,
-                "The queue %.*s dropped these letters at its length limit. If it is full again, a redrive can push out other messages.",
-                TEXT(d->topic));
-            return;
-        }
-    }
-}
-
-/* Returned letters wait in their queue, usually without a consumer. For a redrive, only the user knows how many more messages the
- * consumers can take. */
-static void check_expiry(const struct rabbit_topology *t, struct source_destination *d,
-                         const struct rabbit_request *queue) {
-    struct rabbit_settings s;
-    if (!rabbit_topology_settings(t, d->topic, &s) || s.ttl_ms < 0)
-        return;
-    if (d->is_return)
+    if (s->ttl_ms >= 0 && d->is_return)
         source_destination_report(d, FINDING_WARNING,
                                   "The queue %.*s has a time to live of %" PRId64
                                   " ms, after which RabbitMQ %s the returned letters.",
-                                  TEXT(d->topic), s.ttl_ms,
-                                  s.dead_letter_exchange.p != NULL ? "dead-letters" : "deletes");
-    else if (queue->consumers > 0)
+                                  TEXT(d->topic), s->ttl_ms,
+                                  s->dead_letter_exchange.p != NULL ? "dead-letters" : "deletes");
+    else if (s->ttl_ms >= 0 && queue->consumers > 0)
         source_destination_report(
-            d, FINDING_WARNING,
+            d, FINDING_NOTE,
             "The queue %.*s has a time to live of %" PRId64
-            " ms, so live messages can expire behind the letters. Set --rate to what its consumers can take in addition.",
-            TEXT(d->topic), s.ttl_ms);
+            " ms, so letters are sent only as fast as its consumers take them.",
+            TEXT(d->topic), s->ttl_ms);
+}
+
+static void check_limits(const struct rabbit_topology *t, struct source_destination *d,
+                         const struct rabbit_request *queue) {
+    struct rabbit_settings s;
+    if (rabbit_topology_settings(t, d->topic, &s)) {
+        check_length(&s, d, queue);
+        check_expiry(&s, d, queue);
+    } else if (rabbit_has_management(t->config) && t->queues == NULL) {
+        source_destination_report(d, FINDING_WARNING,
+                                  "The limits of the queue %.*s cannot be read: %s.",
+                                  TEXT(d->topic), t->error);
+    }
+}
+
+/* A consumer may choose its handler by the exchange, or trust the user. */
+static void check_differences(const struct rabbit_client *c, struct source_destination *d,
+                              const struct rabbit_route *routes, size_t count) {
+    bool has_other_exchange = false, loses_user = false;
+    for (const struct rabbit_route *route = routes; route < routes + count; route++) {
+        char name[RABBIT_NAME_MAX + 1];
+        const bool is_default =
+            route->path != RABBIT_BY_EXCHANGE || span_equal(route->key, d->topic);
+        const struct span exchange =
+            is_default ? span_str("") : rabbit_exchange_name(d->topic, name);
+        struct envelope v;
+        if (!has_other_exchange && envelope_unpack(route->record->envelope, &v) == OK &&
+            !span_equal(v.exchange, exchange)) {
+            has_other_exchange = true;
+            source_destination_report(
+                d, FINDING_NOTE,
+                "The consumers of the queue %.*s will see the exchange \"%.*s\" instead of \"%.*s\", so that no other queue receives the letters.",
+                TEXT(d->topic), TEXT(exchange), TEXT(v.exchange));
+        }
+        loses_user |= rabbit_message_loses_user(route->record, c->url.user);
+    }
+    if (loses_user)
+        source_destination_report(
+            d, FINDING_NOTE,
+            "The consumers of the queue %.*s will see no user_id, because RabbitMQ accepts only that of the publisher.",
+            TEXT(d->topic));
 }
 
 /* Reports the first letter whose second failure would not be collected. Without the topology, a letter's first failure
@@ -204,7 +122,7 @@ static void check_way_back(const struct rabbit_topology *t, struct source_destin
     for (const struct rabbit_route *route = routes; route < routes + count; route++) {
         const struct source_record *r = route->record;
         const struct span key = route->path == RABBIT_NEW_KEY ? d->topic : route->key;
-        const bool is_by_broker = was_dead_lettered_by_broker(r);
+        const bool is_by_broker = rabbit_was_dead_lettered(r);
         struct rabbit_fate fate = {.is_uncertain = true};
         if (is_by_broker && t->bindings != NULL)
             fate = rabbit_topology_trace(t, d->topic, key);
@@ -212,7 +130,7 @@ static void check_way_back(const struct rabbit_topology *t, struct source_destin
             continue;
         /* In a retry loop or after a wait queue, it is the consumer that publishes the letter. */
         const bool is_by_consumer = !is_by_broker || fate.loops ||
-                                    (!fate.is_uncertain && queue_after_wait(t, d).n > 0 &&
+                                    (!fate.is_uncertain && rabbit_queue_after_wait(t, d).n > 0 &&
                                      rabbit_message_death_reason(r) == REASON_EXPIRED);
         if (r->origin.read_from.n > 0 && !source_names_match(t->config->dead, r->origin.read_from))
             source_destination_report(
@@ -232,7 +150,7 @@ static void check_way_back(const struct rabbit_topology *t, struct source_destin
         else if (!is_by_consumer && !span_equal(r->origin.topic, d->topic))
             uncertainty =
                 t->bindings != NULL ? "it cannot be predicted from the bindings" : t->error;
-        if (d->blind[0] != '\0' || d->may_lack_way_back)
+        if (d->blind[0] != '\0' || d->no_way_back[0] != '\0')
             return;
     }
     if (uncertainty != NULL)
@@ -243,7 +161,7 @@ static void check_way_back(const struct rabbit_topology *t, struct source_destin
 
 static bool has_other_key(const struct source_destination *d) {
     for (size_t i = 0; i < d->example_count; i++)
-        if (!span_equal(example_key(d, i), d->topic))
+        if (!span_equal(rabbit_example_key(d, i), d->topic))
             return true;
     return false;
 }
@@ -256,7 +174,8 @@ static bool needs_exchange(const struct source_destination *d) {
 static bool check_routes(struct rabbit_router *router, struct source_destination *d,
                          bool has_exchange, struct rabbit_route *routes, size_t count) {
     for (size_t i = 0; i < count; i++)
-        routes[i] = (struct rabbit_route){&d->examples[i], example_key(d, i), RABBIT_BY_EXCHANGE};
+        routes[i] =
+            (struct rabbit_route){&d->examples[i], rabbit_example_key(d, i), RABBIT_BY_EXCHANGE};
     if (has_exchange || !has_other_key(d))
         return true;
     if (!rabbit_router_choose_default(router, d->topic, routes, count))
@@ -277,11 +196,11 @@ static bool check_routes(struct rabbit_router *router, struct source_destination
 static void forecast_retries(const struct rabbit_topology *t, struct source_destination *d,
                              const struct rabbit_request *queue) {
     const bool lacks_proof = t->bindings == NULL || queue->messages > 0;
-    int64_t ms = retry_ms(t, d);
+    int64_t ms = rabbit_retry_ms(t, d);
     for (size_t i = 0; ms == 0 && i < d->example_count; i++)
-        d->has_unknown_retries |= shows_retries(t, &d->examples[i], d->topic);
+        d->has_unknown_retries |= rabbit_shows_retries(t, &d->examples[i], d->topic);
     if (lacks_proof && !d->has_unknown_retries)
-        ms += delayed_retry_ms(t, d->topic);
+        ms += rabbit_delayed_retry_ms(t, d->topic);
     d->forecast =
         (struct source_forecast){.lacks_proof = lacks_proof,
                                  .delay_ms = t->bindings != NULL ? RABBIT_STATISTICS_DELAY_MS : 0,
@@ -311,8 +230,7 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
             TEXT(d->topic));
     if (!check_routes(router, d, has_exchange, routes, count))
         return false;
-    check_length(t, d, queue);
-    check_expiry(t, d, queue);
+    check_limits(t, d, queue);
     if (d->is_return)
         return true;
     if (rabbit_count_is_refused(queue))
@@ -321,6 +239,8 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
             "No sample can pass in the queue %.*s. " RABBIT_COUNT_PERMISSION ".", TEXT(d->topic));
     check_consumers(t, d, queue);
     check_way_back(t, d, routes, count);
+    check_acknowledgements(router->client, d);
+    check_differences(router->client, d, routes, count);
     forecast_retries(t, d, queue);
     return true;
 }
@@ -344,186 +264,4 @@ bool rabbit_destinations_inspect(struct rabbit_router *router,
     }
     rabbit_topology_release(&topology);
     return ok;
-}
-
-/* -- evidence -------------------------------------------------------------------------------- */
-
-struct observation {
-    int64_t started_at, retry_ms, delayed_retry_ms, ttl_ms, wait_queue_depth;
-    char next[RABBIT_NAME_MAX + 1]; /* the queue after a wait queue, or empty */
-    bool has_left_wait_queue, has_had_consumer, has_depth_changed;
-    struct depth_history depth;
-    struct rabbit_statistics statistics;
-};
-
-static bool start_observation(struct rabbit_client *c, const struct source_destination *d,
-                              struct observation *o) {
-    struct rabbit_topology topology = {0};
-    (void)rabbit_topology_load(&topology, c);
-    o->retry_ms = retry_ms(&topology, d);
-    o->ttl_ms = shortest_ttl_ms(&topology, d);
-    o->started_at = clock_awake_ms();
-    const struct span next = queue_after_wait(&topology, d);
-    struct rabbit_request queues[] = {rabbit_count_request(d->topic), rabbit_count_request(next)};
-    const bool ok = rabbit_requests_run(c, queues, 2);
-    if (ok && queues[0].consumers == 0 && queues[1].consumers > 0)
-        snprintf(o->next, sizeof o->next, "%.*s", TEXT(next));
-    o->delayed_retry_ms = delayed_retry_ms(&topology, o->next[0] != '\0' ? next : d->topic);
-    rabbit_topology_release(&topology);
-    return ok;
-}
-
-/* AMQP counts only the waiting messages. */
-static struct depth_reading reading_of(const struct rabbit_request *queue, bool has_consumer) {
-    return (struct depth_reading){
-        .messages = queue->messages, .waiting = queue->messages, .has_consumer = has_consumer};
-}
-
-/* Without the unacknowledged messages, there is no proof. */
-static void conclude_from_depth(struct observation *o, const struct rabbit_request *queue,
-                                struct source_cohort *cohort) {
-    o->has_depth_changed |= o->depth.last.messages > 0 && queue->messages != o->depth.last.messages;
-    /* A greater depth can also be a steady backlog. */
-    const bool is_stalled =
-        !o->has_depth_changed && (uint64_t)queue->messages <= cohort->destination->letters;
-    if (queue->messages == 0 && queue->consumers > 0)
-        depth_note(&o->depth, (struct depth_reading){0});
-    if (queue->messages > 0)
-        depth_conclude(&o->depth, queue->queue,
-                       reading_of(queue, queue->consumers > 0 && !is_stalled), cohort);
-    else
-        source_cohort_conclude(
-            cohort, EVIDENCE_ACTIVE,
-            "a consumer has taken the letters from the queue %.*s, but the management API has not shown that they are settled",
-            TEXT(queue->queue));
-}
-
-struct rabbit_depth_query {
-    struct rabbit_client *client;
-    struct span queue;
-    bool has_failed;
-};
-
-static bool read_rabbit_depth(void *ctx, struct depth_reading *ret) {
-    struct rabbit_depth_query *query = ctx;
-    struct rabbit_request queue = rabbit_count_request(query->queue);
-    query->has_failed = !rabbit_requests_run(query->client, &queue, 1);
-    *ret = reading_of(&queue, false);
-    return !query->has_failed && !rabbit_queue_is_missing(&queue) && queue.messages >= 0;
-}
-
-/* False if the connection has failed. */
-static bool conclude(struct observation *o, struct rabbit_client *c,
-                     const struct rabbit_request *queue, struct source_cohort *cohort) {
-    const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
-    o->has_had_consumer |= queue->consumers > 0;
-    conclude_from_depth(o, queue, cohort);
-    const bool have_messages_left = cohort->evidence != EVIDENCE_IDLE;
-    if (queue->consumers == 0 && !have_messages_left)
-        source_cohort_conclude(cohort, elapsed_ms < POLLING_MS ? EVIDENCE_PENDING : EVIDENCE_IDLE,
-                               "the queue %.*s has no consumer", TEXT(queue->queue));
-    else if (!o->has_had_consumer && elapsed_ms + COHORT_AGE_MS >= o->ttl_ms)
-        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
-                               "the queue %.*s has no consumer, and the letters may have expired",
-                               TEXT(queue->queue));
-    else
-        rabbit_statistics_conclude(&o->statistics, c, queue->queue, queue->messages, cohort);
-    struct rabbit_depth_query query = {.client = c, .queue = queue->queue};
-    if (cohort->evidence == EVIDENCE_BEHIND && !rabbit_has_management(c->context->config))
-        depth_follow(&o->depth, read_rabbit_depth, &query);
-    return !query.has_failed;
-}
-
-/* A busy wait queue is never empty. If its time to live is unknown, a departure ends the wait. */
-static void follow_wait_queue(struct observation *o, const struct rabbit_request *queue,
-                              struct source_cohort *cohort) {
-    o->has_left_wait_queue =
-        queue->messages == 0 ||
-        (o->ttl_ms < RABBIT_RETRY_MS_MAX ? clock_awake_ms() > o->started_at + o->ttl_ms
-                                         : queue->messages < o->wait_queue_depth);
-    o->wait_queue_depth = queue->messages;
-    source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the letters are in the wait queue %.*s",
-                           TEXT(queue->queue));
-}
-
-/* A history can lack the duration or the number of its waits. The first letters are therefore not finished while one of its wait queues has
- * messages. Later rounds would be too slow with that rule. */
-static bool check_retry_queues(const struct observation *o, struct rabbit_client *c,
-                               struct source_cohort *cohort) {
-    const struct source_destination *d = cohort->destination;
-    const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
-    const int64_t limit_ms = o->retry_ms > 0
-                                 ? MIN(RETRY_QUEUE_PASSES * o->retry_ms, RETRY_QUEUE_MAX_MS)
-                                 : RETRY_QUEUE_MAX_MS;
-    if (cohort->follows_sample || d->observe_ms > 0 || elapsed_ms > limit_ms)
-        return true;
-    struct rabbit_wait waits[RABBIT_WAITS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; count == 0 && i < d->example_count; i++)
-        count = rabbit_message_waits(&d->examples[i], d->topic, waits);
-    struct rabbit_request queues[RABBIT_WAITS_MAX];
-    for (size_t i = 0; i < count; i++)
-        queues[i] = rabbit_count_request(waits[i].queue);
-    if (count > 0 && !rabbit_requests_run(c, queues, count))
-        return false;
-    for (size_t i = 0; i < count; i++) {
-        if (queues[i].messages <= 0)
-            continue;
-        source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the letters may be in the wait queue %.*s",
-                               TEXT(queues[i].queue));
-        cohort->progress = elapsed_ms;
-    }
-    return true;
-}
-
-/* In a busy queue, other messages pass a letter that awaits a delayed retry. The wait therefore covers all retries, unless the statistics
- * have shown no delayed message. If the delays are unknown, the rule for wait queues applies. */
-static void allow_for_delayed_retries(const struct observation *o, struct span queue,
-                                      struct source_cohort *cohort) {
-    const struct rabbit_statistics *s = &o->statistics;
-    if (cohort->evidence == EVIDENCE_PROVEN)
-        return;
-    if (s->has_had_delayed || !s->is_current)
-        cohort->retry_ms += o->delayed_retry_ms;
-    const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
-    if (cohort->evidence == EVIDENCE_ACTIVE && s->has_delayed && o->delayed_retry_ms == 0 &&
-        !cohort->follows_sample && cohort->destination->observe_ms == 0 &&
-        elapsed_ms <= RETRY_QUEUE_MAX_MS) {
-        rabbit_conclude_delayed(queue, cohort);
-        cohort->progress = elapsed_ms;
-    }
-}
-
-bool rabbit_cohort_observe(struct rabbit_client *c, struct source_cohort *cohort) {
-    if (cohort->state.n == 0) {
-        struct observation first = {0};
-        if (!start_observation(c, cohort->destination, &first))
-            return false;
-        buf_add(&cohort->state, &first, sizeof first);
-    }
-    struct observation *o = (void *)cohort->state.p;
-    struct rabbit_request queue = rabbit_count_request(
-        o->has_left_wait_queue ? span_str(o->next) : cohort->destination->topic);
-    if (!rabbit_requests_run(c, &queue, 1))
-        return false;
-    cohort->retry_ms = o->retry_ms;
-    if (rabbit_queue_is_missing(&queue) &&
-        strstr(queue.error, "no queue") == NULL) /* its node is down */
-        source_cohort_conclude(cohort, EVIDENCE_BEHIND, "the queue is unavailable: %s",
-                               queue.error);
-    else if (rabbit_queue_is_missing(&queue))
-        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE, "the queue %.*s does not exist",
-                               TEXT(queue.queue));
-    else if (queue.messages < 0)
-        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
-                               "the broker does not report the depth of the queue: %s",
-                               queue.error);
-    else if (o->next[0] != '\0' && !o->has_left_wait_queue)
-        follow_wait_queue(o, &queue, cohort);
-    else if (!conclude(o, c, &queue, cohort))
-        return false;
-    allow_for_delayed_retries(o, queue.queue, cohort);
-    const bool has_left =
-        cohort->evidence == EVIDENCE_PROVEN || cohort->evidence == EVIDENCE_ACTIVE;
-    return !has_left || check_retry_queues(o, c, cohort);
 }

@@ -24,12 +24,13 @@ bool rabbit_management_check(struct source_context *context) {
 
 static struct json *read_listing(struct source_context *context, CURL *curl, const char *url,
                                  const char *kind, bool is_single, size_t bytes_max,
-                                 char error[static CURL_ERROR_SIZE]) {
+                                 char error[static CURL_ERROR_SIZE], long *ret_status) {
     struct transport_reply reply = {.body.max = bytes_max};
     struct json_error ignored;
     const bool ok = transport_perform(context, curl, "the management API", url, error, &reply);
     struct json *listing = ok ? json_parse_lossy(buf_span(&reply.body), &ignored) : NULL;
     buf_release(&reply.body);
+    *ret_status = reply.status;
     if (json_is(listing, is_single ? JSON_OBJECT : JSON_ARRAY))
         return listing;
     json_free(listing);
@@ -60,9 +61,10 @@ static bool set_credentials(const struct rabbit_client *c, CURL *curl, const cha
     return ok;
 }
 
-/* Without a name, it lists all objects of the kind, and leaves out their statistics. */
+/* Without a name, it lists all objects of the kind. A queue's policy is current only without its statistics. */
 static struct json *request(const struct rabbit_client *c, const char *kind, struct span name,
-                            const char *columns) {
+                            const char *columns, bool has_statistics, long *ret_status) {
+    *ret_status = 0;
     struct buf url;
     buf_init(&url, SIZE_MAX);
     buf_add_str(&url, source_option(c->context->config, "management-url"));
@@ -72,16 +74,16 @@ static struct json *request(const struct rabbit_client *c, const char *kind, str
         buf_add_byte(&url, '/');
         percent_encode(name, &url);
     }
-    buf_printf(&url, "?columns=%s%s", columns, name.n > 0 ? "" : "&disable_stats=true");
+    buf_printf(&url, "?columns=%s%s", columns, has_statistics ? "" : "&disable_stats=true");
     buf_add_byte(&url, '\0');
     char error[CURL_ERROR_SIZE];
     struct json *listing = NULL;
     CURL *curl = transport_new(c->context, (const char *)url.p, error);
     if (curl != NULL && set_credentials(c, curl, (const char *)url.p)) {
         curl_easy_setopt(curl, CURLOPT_TIMEOUT, LISTING_SECONDS_MAX);
-        listing =
-            read_listing(c->context, curl, (const char *)url.p, kind, name.n > 0,
-                         strcmp(columns, "name") == 0 ? NAMES_BYTES_MAX : DETAILS_BYTES_MAX, error);
+        listing = read_listing(c->context, curl, (const char *)url.p, kind, name.n > 0,
+                               strcmp(columns, "name") == 0 ? NAMES_BYTES_MAX : DETAILS_BYTES_MAX,
+                               error, ret_status);
     }
     transport_free(curl);
     buf_release(&url);
@@ -90,12 +92,25 @@ static struct json *request(const struct rabbit_client *c, const char *kind, str
 
 struct json *rabbit_management_list(const struct rabbit_client *c, const char *kind,
                                     const char *columns) {
-    return request(c, kind, (struct span){0}, columns);
+    return request(c, kind, (struct span){0}, columns, false, &(long){0});
 }
 
 struct json *rabbit_management_queue(const struct rabbit_client *c, struct span name,
                                      const char *columns) {
-    return request(c, "queues", name, columns);
+    return request(c, "queues", name, columns, true, &(long){0});
+}
+
+enum rabbit_answer rabbit_management_definition(const struct rabbit_client *c, struct span name,
+                                                struct json **ret) {
+    *ret = NULL;
+    if (!rabbit_has_management(c->context->config))
+        return RABBIT_UNTOLD;
+    long status;
+    *ret =
+        request(c, "queues", name, "arguments,policy,effective_policy_definition", false, &status);
+    return *ret != NULL                   ? RABBIT_ANSWERED
+           : status == 0 || status >= 500 ? RABBIT_NO_ANSWER
+                                          : RABBIT_UNTOLD;
 }
 
 const struct json *rabbit_management_find(const struct json *listing, struct span name) {

@@ -367,6 +367,14 @@ static void add_bcc(struct buf *table, struct span queue) {
     buf_release(&array);
 }
 
+bool rabbit_message_loses_user(const struct source_record *r, const char *user) {
+    struct envelope v;
+    struct content_head c;
+    read_stored(r, &v, &c);
+    const struct span id = content_text(&c, PLACE_USER_ID);
+    return id.n > 0 && !span_equal_str(id, user);
+}
+
 void rabbit_message_write(const struct source_delivery *d, const char *user, bool has_bcc,
                           struct buf *out) {
     static const uint8_t persistent = 2;

@@ -53,6 +53,8 @@ static inline bool rabbit_expired_in(const struct source_record *r, struct span 
 int64_t rabbit_message_ttl_ms(const struct source_record *r);
 /* How long the letter spent in wait queues other than `queue`, according to its x-death. */
 int64_t rabbit_message_retry_ms(const struct source_record *r, struct span queue);
+/* True if it has a user_id that `user` may not send. */
+bool rabbit_message_loses_user(const struct source_record *r, const char *user);
 /* Appends the payload of the header frame for a redrive by `user`. `has_bcc` routes it to the target queue
  * whatever its routing key is. */
 void rabbit_message_write(const struct source_delivery *d, const char *user, bool has_bcc,

@@ -52,6 +52,8 @@ const struct connector rabbitmq_connector = {
     .writer_open = rabbit_writer_open,
     .send = rabbit_writer_send,
     .writer_close = rabbit_writer_close,
+    .read_limits = rabbit_writer_read_limits,
+    .read_load = rabbit_writer_read_load,
     .inspect = rabbit_writer_inspect,
     .observe = rabbit_writer_observe,
 };

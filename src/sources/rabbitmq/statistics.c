@@ -1,6 +1,7 @@
 #include "sources/rabbitmq/statistics.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "sources/rabbitmq/management.h"
 
 #include <sys/param.h>
@@ -10,52 +11,67 @@
 enum { CURRENT_SNAPSHOT = 3 };
 enum { SNAPSHOTS_MAX_MS = 180000 }; /* after that, the statistics are ignored */
 
-struct figures {
-    int64_t ready, unacknowledged;
-    int64_t
-        delayed; /* all others: they await a retry, or the confirmation of their dead-letter queue */
-    int64_t deliveries, first_deliveries, reductions; /* counters */
-};
-
 /* The API omits a counter that is 0. */
 static int64_t read_count(const struct json *object, const char *name) {
     const struct json *value = json_get(object, name);
     return json_is(value, JSON_INTEGER) ? MIN(MAX(json_integer(value), 0), INT64_MAX / 8) : 0;
 }
 
-static bool read_figures(const struct rabbit_client *c, struct span name, struct figures *ret) {
-    struct json *queue = rabbit_management_queue(
-        c, name,
-        "messages,messages_ready,messages_unacknowledged,messages_delayed,message_stats,reductions");
-    const struct json *counters = json_get(queue, "message_stats");
-    *ret = (struct figures){.ready = read_count(queue, "messages_ready"),
-                            .unacknowledged = read_count(queue, "messages_unacknowledged"),
-                            .reductions = read_count(queue, "reductions"),
-                            .deliveries = read_count(counters, "deliver_get"),
-                            .first_deliveries = read_count(counters, "deliver_get") -
-                                                read_count(counters, "redeliver")};
-    ret->delayed = MAX(read_count(queue, "messages_delayed"),
-                       read_count(queue, "messages") - ret->ready - ret->unacknowledged);
+bool rabbit_figures_read(const struct rabbit_client *c, struct span name,
+                         struct rabbit_figures *ret) {
+    struct json *queue =
+        !rabbit_has_management(c->context->config)
+            ? NULL
+            : rabbit_management_queue(
+                  c, name,
+                  "messages,messages_ready,messages_unacknowledged,messages_delayed,message_bytes,message_stats,reductions,"
+                  "consumer_details.ack_required");
+    const struct json *counters = json_get(queue, "message_stats"),
+                      *consumers = member_array(queue, "consumer_details");
+    const int64_t messages = read_count(queue, "messages");
+    *ret = (struct rabbit_figures){
+        .ready = read_count(queue, "messages_ready"),
+        .unacknowledged = read_count(queue, "messages_unacknowledged"),
+        .message_bytes = messages > 0 ? howmany(read_count(queue, "message_bytes"), messages) : 0,
+        .reductions = read_count(queue, "reductions"),
+        .deliveries = read_count(counters, "deliver_get"),
+        .redeliveries = read_count(counters, "redeliver"),
+        .acknowledgements = read_count(counters, "ack"),
+        .auto_acknowledgements =
+            read_count(counters, "deliver_no_ack") + read_count(counters, "get_no_ack"),
+        .is_polled = read_count(counters, "get") + read_count(counters, "get_no_ack") +
+                         read_count(counters, "get_empty") >
+                     0};
+    ret->delayed =
+        MAX(read_count(queue, "messages_delayed"), messages - ret->ready - ret->unacknowledged);
+    for (size_t i = 0; i < json_count(consumers); i++) {
+        const struct json *is_required = json_get(json_at(consumers, i), "ack_required");
+        ret->has_auto_ack |= json_is(is_required, JSON_BOOL) && !json_bool(is_required);
+    }
     const bool ok = json_is(json_get(queue, "messages_unacknowledged"), JSON_INTEGER);
     json_free(queue);
     return ok;
 }
 
-static int64_t settled_count(const struct figures *f) {
-    return f->first_deliveries - f->unacknowledged - f->delayed;
+static int64_t first_deliveries(const struct rabbit_figures *f) {
+    return f->deliveries - f->redeliveries;
+}
+
+static int64_t settled_count(const struct rabbit_figures *f) {
+    return first_deliveries(f) - f->unacknowledged - f->delayed;
 }
 
 /* The cohort is at the end of the queue, so the consumers have not reached it before they settle as many messages as the
  * queue had. The figures are later than the first reading, so each count of ready messages is an upper bound. Reaching the
- * goal proves nothing: other messages can pass a letter that is being retried. */
-static void update_goal(struct rabbit_statistics *s, const struct figures *f) {
+ * goal is not enough: other messages can pass a letter that is being retried. */
+static void update_goal(struct rabbit_statistics *s, const struct rabbit_figures *f) {
     /* A count of 0 is not trusted, because a queue without a leader may report it. */
     const int64_t ahead = s->first_ready > 0 ? MIN(f->ready, s->first_ready) : f->ready;
     if (s->goal == 0 || f->deliveries < s->deliveries)
-        s->goal = f->first_deliveries + ahead;
+        s->goal = first_deliveries(f) + ahead;
     else if (f->ready >
              0) /* a purge, an expiry or a length limit removes messages without a delivery */
-        s->goal = MIN(s->goal, f->first_deliveries + f->ready);
+        s->goal = MIN(s->goal, first_deliveries(f) + f->ready);
     s->deliveries = f->deliveries;
     s->is_behind = f->deliveries > 0 && settled_count(f) < s->goal;
 }
@@ -66,6 +82,65 @@ void rabbit_conclude_delayed(struct span queue, struct source_cohort *cohort) {
                            (int)queue.n, queue.p);
 }
 
+/* After the goal, a letter can only be unsettled if a consumer keeps it or requeues it. While messages are ready, the consumers hold as many as
+ * they may, so that number shows nothing. */
+static void conclude_caught_up(struct rabbit_statistics *s, const struct rabbit_figures *f,
+                               struct span queue, int64_t now, struct source_cohort *cohort) {
+    if (s->caught_up_at == 0)
+        s->caught_up_at = now;
+    const int64_t noise = (int64_t)(cohort->destination->letters - 1) / 2;
+    s->is_released |= f->ready > 0 || f->unacknowledged <= s->first.unacknowledged + noise;
+    s->is_quiet |= now - MAX(s->caught_up_at, s->redelivered_at) >= RABBIT_STATISTICS_DELAY_MS;
+    const bool is_looping = !s->is_quiet && s->redelivered_at != 0 &&
+                            now - s->redelivered_at < RABBIT_STATISTICS_DELAY_MS;
+    const char *doubt =
+        f->delayed > 0 ? ", but the letters may be among its delayed messages"
+        : is_looping   ? ", but keep requeuing messages, which may be the letters"
+        : !s->is_released
+            ? ", but hold more unacknowledged ones than before, which may be the letters"
+            : "";
+    cohort->is_settled = doubt[0] == '\0';
+    source_cohort_conclude(
+        cohort, EVIDENCE_ACTIVE,
+        "the consumers of the queue %.*s have settled as many messages as were ahead of the letters%s",
+        (int)queue.n, queue.p, doubt);
+}
+
+static void note_figures(struct rabbit_statistics *s, const struct rabbit_figures *f, int64_t now) {
+    if (!s->has_first)
+        s->first = *f;
+    else if (f->redeliveries > s->redeliveries)
+        s->redelivered_at = now;
+    s->has_first = true;
+    s->redeliveries = f->redeliveries;
+    if (f->reductions != s->reductions && s->snapshots < CURRENT_SNAPSHOT) {
+        s->reductions = f->reductions;
+        s->snapshots++;
+    }
+    s->has_delayed = f->delayed > 0;
+    s->has_had_delayed |= s->has_delayed;
+}
+
+static void conclude_behind(struct span queue, const char *more, struct source_cohort *cohort) {
+    source_cohort_conclude(
+        cohort, EVIDENCE_BEHIND,
+        "the consumers of the queue %.*s have not acknowledged all messages up to the letters%s",
+        (int)queue.n, queue.p, more);
+}
+
+static void conclude_without_figures(const struct rabbit_statistics *s,
+                                     const struct rabbit_client *c, struct span queue,
+                                     struct source_cohort *cohort) {
+    if (s->is_behind)
+        conclude_behind(queue, ", and the management API does not answer", cohort);
+    else if (cohort->evidence == EVIDENCE_ACTIVE)
+        source_cohort_conclude(
+            cohort, EVIDENCE_ACTIVE, "the queue %.*s has a consumer, but %s", (int)queue.n, queue.p,
+            rabbit_has_management(c->context->config)
+                ? "the management API gives no statistics that show what it has settled"
+                : "only the source's option management-url can show what it has settled");
+}
+
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,
                                 struct span queue, int64_t ready, struct source_cohort *cohort) {
     const int64_t now = clock_awake_ms();
@@ -73,42 +148,34 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
         s->current_at = now + RABBIT_STATISTICS_DELAY_MS;
         s->first_ready = ready;
     }
-    struct figures f = {0};
-    const bool has_figures =
-        rabbit_has_management(c->context->config) && read_figures(c, queue, &f);
-    if (has_figures && f.reductions != s->reductions && s->snapshots < CURRENT_SNAPSHOT) {
-        s->reductions = f.reductions;
-        s->snapshots++;
-    }
-    /* A compatible broker may not report that counter. */
-    const bool is_current =
-        now >= s->current_at && (s->snapshots == CURRENT_SNAPSHOT || f.reductions == 0);
-    s->is_current = has_figures && is_current;
-    if (has_figures)
-        s->has_delayed = f.delayed > 0;
-    s->has_had_delayed |= s->has_delayed;
-    if (has_figures && !is_current && now > s->current_at + SNAPSHOTS_MAX_MS)
+    struct rabbit_figures f;
+    s->is_current = cohort->is_settled = false;
+    if (!rabbit_figures_read(c, queue, &f)) {
+        conclude_without_figures(s, c, queue, cohort);
         return;
-    if (has_figures && is_current)
+    }
+    note_figures(s, &f, now);
+    /* A compatible broker may not report that counter. */
+    s->is_current = now >= s->current_at && (s->snapshots == CURRENT_SNAPSHOT || f.reductions == 0);
+    if (!s->is_current && now > s->current_at + SNAPSHOTS_MAX_MS)
+        return;
+    if (s->is_current)
         update_goal(s, &f);
-    if (has_figures)
-        cohort->progress = MIN(now, s->current_at) + s->snapshots + settled_count(&f);
-    if (has_figures && !is_current)
+    cohort->progress = MIN(now, s->current_at) + s->snapshots + settled_count(&f);
+    if (f.has_auto_ack || f.auto_acknowledgements > s->first.auto_acknowledgements)
+        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
+                               "a consumer of the queue %.*s " RABBIT_AUTO_ACK, (int)queue.n,
+                               queue.p);
+    else if (!s->is_current)
         source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the statistics of the queue %.*s do not include the letters yet",
                                (int)queue.n, queue.p);
-    else if (has_figures && ready + f.ready + f.unacknowledged + f.delayed == 0)
+    else if (ready + f.ready + f.unacknowledged + f.delayed == 0)
         cohort->evidence = EVIDENCE_PROVEN;
     else if (s->is_behind && f.delayed > 0)
         rabbit_conclude_delayed(queue, cohort);
     else if (s->is_behind)
-        source_cohort_conclude(
-            cohort, EVIDENCE_BEHIND,
-            "the consumers of the queue %.*s have not acknowledged all messages up to the letters%s",
-            (int)queue.n, queue.p, has_figures ? "" : ", and the management API does not answer");
-    else if (s->deliveries > 0 && cohort->evidence == EVIDENCE_BEHIND)
-        source_cohort_conclude(
-            cohort, EVIDENCE_ACTIVE,
-            "the consumers of the queue %.*s have settled as many messages as were ahead of the letters",
-            (int)queue.n, queue.p);
+        conclude_behind(queue, "", cohort);
+    else if (s->deliveries > 0 && cohort->evidence != EVIDENCE_IDLE)
+        conclude_caught_up(s, &f, queue, now, cohort);
 }

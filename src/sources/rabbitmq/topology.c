@@ -70,9 +70,7 @@ static int64_t delayed_retry_ms(const struct json *queue) {
     return MIN(ms, RABBIT_RETRY_MS_MAX);
 }
 
-bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue,
-                              struct rabbit_settings *ret) {
-    const struct json *q = rabbit_management_find(t->queues, queue);
+static bool read_settings(const struct json *q, struct rabbit_settings *ret) {
     if (q == NULL ||
         (member_text(q, "policy").n > 0 && json_get(q, "effective_policy_definition") == NULL))
         return false;
@@ -83,19 +81,27 @@ bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue
         .max_bytes = limit_setting(q, "x-max-length-bytes"),
         .delayed_retry_ms = delayed_retry_ms(q),
         .drops_head = overflow.n == 0 || span_equal_str(overflow, "drop-head"),
+        .dead_letters_overflow = span_equal_str(overflow, "reject-publish-dlx") &&
+                                 text_setting(q, "x-dead-letter-exchange").p != NULL,
         .dead_letter_exchange = text_setting(q, "x-dead-letter-exchange"),
         .dead_letter_key = text_setting(q, "x-dead-letter-routing-key")};
     return true;
 }
 
-bool rabbit_queue_dead_letters_overflow(const struct rabbit_client *c, struct span queue) {
-    if (!rabbit_has_management(c->context->config))
-        return false;
-    struct json *q = rabbit_management_queue(c, queue, "arguments,effective_policy_definition");
-    const bool result = span_equal_str(text_setting(q, "x-overflow"), "reject-publish-dlx") &&
-                        text_setting(q, "x-dead-letter-exchange").p != NULL;
+bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue,
+                              struct rabbit_settings *ret) {
+    return read_settings(rabbit_management_find(t->queues, queue), ret);
+}
+
+enum rabbit_answer rabbit_queue_settings(const struct rabbit_client *c, struct span queue,
+                                         struct rabbit_settings *ret) {
+    struct json *q;
+    enum rabbit_answer answer = rabbit_management_definition(c, queue, &q);
+    if (answer == RABBIT_ANSWERED && !read_settings(q, ret))
+        answer = RABBIT_UNTOLD;
+    ret->dead_letter_exchange = ret->dead_letter_key = (struct span){0};
     json_free(q);
-    return result;
+    return answer;
 }
 
 /* -- routes ---------------------------------------------------------------------------------- */

@@ -21,15 +21,16 @@ struct rabbit_settings {
     int64_t ttl_ms, max_length, max_bytes; /* -1: none */
     int64_t delayed_retry_ms; /* the sum of the waits up to the delivery limit; 0: none */
     bool drops_head;
+    bool dead_letters_overflow; /* the messages that it rejects when it is full */
     struct span dead_letter_exchange, dead_letter_key; /* p is NULL if not set */
 };
 
 /* False if the queue is missing, or if the broker does not list its policy's definition. */
 bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue,
                               struct rabbit_settings *ret);
-
-/* Asks the management API whether the queue dead-letters the messages that it rejects when it is full. False if unknown. */
-bool rabbit_queue_dead_letters_overflow(const struct rabbit_client *c, struct span queue);
+/* The same from a request for that queue alone, without its dead-letter exchange and key. */
+enum rabbit_answer rabbit_queue_settings(const struct rabbit_client *c, struct span queue,
+                                         struct rabbit_settings *ret);
 
 /* What becomes of a message that is dead-lettered in a queue, and again in each queue that it reaches. */
 struct rabbit_fate {

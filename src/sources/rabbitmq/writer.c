@@ -5,6 +5,8 @@
 
 #include "base/mem.h"
 #include "sources/rabbitmq/destination.h"
+#include "sources/rabbitmq/evidence.h"
+#include "sources/rabbitmq/limits.h"
 #include "sources/rabbitmq/topology.h"
 
 #include "wire/amqp/content.h"
@@ -179,10 +181,17 @@ static bool publish(struct writer *w, struct source_delivery *d, const struct ra
     return rabbit_flush(c);
 }
 
+/* False if unknown. */
+static bool dead_letters_overflow(const struct writer *w, struct span queue) {
+    struct rabbit_settings s;
+    return rabbit_queue_settings(w->client, queue, &s) == RABBIT_ANSWERED &&
+           s.dead_letters_overflow;
+}
+
 /* With the overflow setting reject-publish-dlx, each rejected attempt adds a copy to the dead-letter queue. Refuses the
  * leading repeats for such a queue, and returns true if there were any. */
 static bool refuse_repeats(const struct writer *w, struct source_delivery *d, size_t count) {
-    if (!d[0].may_be_repeat || !rabbit_queue_dead_letters_overflow(w->client, d[0].topic))
+    if (!d[0].may_be_repeat || !dead_letters_overflow(w, d[0].topic))
         return false;
     for (size_t i = 0; i < count && d[i].may_be_repeat; i++)
         refuse(&d[i], "not repeated, because the queue has reject-publish-dlx; an earlier attempt "
@@ -195,7 +204,7 @@ static void defer_rejected(struct writer *w, struct span queue) {
     bool has_rejected = false;
     for (size_t i = 0; i < w->count; i++)
         has_rejected |= w->in_flight[i].is_rejected;
-    if (!has_rejected || rabbit_queue_dead_letters_overflow(w->client, queue))
+    if (!has_rejected || dead_letters_overflow(w, queue))
         return;
     for (size_t i = 0; i < w->count; i++)
         if (w->in_flight[i].is_rejected)
@@ -259,6 +268,18 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
         if (d->outcome == SOURCE_RETRY && d->result[0] == '\0') /* never written */
             source_delivery_settle(d, SOURCE_DEFERRED, span_str(w->client->context->error));
     return false;
+}
+
+bool rabbit_writer_read_limits(void *writer, const struct source_delivery *first,
+                               struct destination_limits *limits) {
+    const struct writer *w = writer;
+    return rabbit_require_token(w->client) && rabbit_limits_read(w->client, first, limits);
+}
+
+bool rabbit_writer_read_load(void *writer, const struct source_delivery *first,
+                             struct destination_load *load) {
+    const struct writer *w = writer;
+    return rabbit_require_token(w->client) && rabbit_load_read(w->client, first, load);
 }
 
 bool rabbit_writer_inspect(void *writer, struct source_destination *destinations, size_t count) {

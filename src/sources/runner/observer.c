@@ -15,6 +15,7 @@ enum { TURN_MS = 50, IDLE_CLOSE_MS = 15000 };
 struct observation {
     struct observation *next;
     uint64_t id;
+    int64_t sent_at; /* as in struct cohort_view */
     struct inspection inspection;
     bool is_inspected, has_advanced, is_last;
     struct source_cohort cohort;
@@ -63,6 +64,7 @@ static struct observation *observation_new(const struct runner *r, uint64_t id) 
     struct cohort_view view = engine_cohort_view(r->service->engine, id);
     struct observation *v = mem_alloc(sizeof *v);
     *v = (struct observation){.id = id,
+                              .sent_at = view.sent_at,
                               .is_last = view.is_last,
                               .sent_ids.max = SIZE_MAX,
                               .texts = spans_keep(&view.sent_ids, 1)};
@@ -118,6 +120,9 @@ static void report(const struct runner *r, const struct observation *v) {
     const struct source_cohort *c = &v->cohort;
     char reason[SOURCE_TEXT_MAX];
     source_text_copy(c->reason, reason);
+    const char *raw_doubt = destination_doubt(c->destination);
+    char doubt[SOURCE_TEXT_MAX];
+    source_text_copy(raw_doubt != NULL ? raw_doubt : "", doubt);
     const struct wait_query open = {.is_sample = !c->follows_sample,
                                     .is_last = v->is_last,
                                     .is_proven = c->evidence == EVIDENCE_PROVEN,
@@ -132,10 +137,10 @@ static void report(const struct runner *r, const struct observation *v) {
         .reason = span_str(reason),
         .wait_ms = wait.ms,
         .wait_basis = wait.basis,
-        .may_miss_failures = destination_may_miss_failures(c->destination),
+        .is_settled = c->is_settled,
+        .doubt = span_str(doubt),
         .has_advanced = v->has_advanced,
         .depth = c->depth,
-        .open_max = c->destination->open_max,
         .proven = span_of(c->is_proven, c->evidence == EVIDENCE_BEHIND ? c->sent_id_count : 0),
         .return_ms = destination_wait(r->definition, c->destination, settled).ms};
     engine_cohort_report(r->service->engine, loop_now(r->service->loop), v->id, &result);
@@ -161,6 +166,7 @@ void source_observer_turn(struct source_observer *o) {
     const uint64_t id = may_read ? engine_cohort_next(e, now, r->name) : 0;
     if (id != 0) {
         o->current = need_observation(o, id);
+        o->current->cohort.age_ms = MAX(service_now(r->service) - o->current->sent_at, 0);
         o->active_at = now;
         source_session_start(&o->session, observe);
     } else if (o->session.handle != NULL &&

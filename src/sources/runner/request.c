@@ -89,8 +89,12 @@ static void write_note(struct buf *list, enum source_finding kind, const char *o
         json_name(&w, "option");
         json_put_str(&w, option);
     }
-    if (kind == FINDING_BLIND) {
-        json_name(&w, "blind");
+    const char *flag = kind == FINDING_BLIND       ? "blind"
+                       : kind == FINDING_MISSING   ? "missing"
+                       : kind == FINDING_COMPACTED ? "compacted"
+                                                   : NULL;
+    if (flag != NULL) {
+        json_name(&w, flag);
         json_put_bool(&w, true);
     }
     json_end(&w, '}');

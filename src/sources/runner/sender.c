@@ -6,6 +6,7 @@
 #include "engine/sources.h"
 #include "net/loop.h"
 #include "sources/dialects.h"
+#include "sources/runner/admission.h"
 #include "sources/stored_record.h"
 
 #include <stdlib.h>
@@ -24,6 +25,8 @@ struct send_worker {
     struct source_session session; /* first */
     struct send_round round;       /* from its beginning until its outcomes are recorded */
     struct buf deliveries, memory; /* a source_delivery and a letter_memory for each letter */
+    struct admission admission;    /* of the round's destination */
+    struct admission_verdict verdict;
     bool has_outcomes;
     int64_t active_at; /* on the loop's clock */
 };
@@ -31,6 +34,7 @@ struct send_worker {
 struct source_sender {
     struct runner *runner;
     struct send_worker workers[SENDER_WORKERS];
+    struct admissions admissions;
     struct barrier_waiter commit;
 };
 
@@ -58,6 +62,7 @@ static size_t prepare(struct send_worker *w) {
         d->topic = w->round.topic;
         d->mark = buf_span(&memory[i].mark);
         d->may_be_repeat = letter->may_be_repeat;
+        d->is_forced = letter->is_forced;
         d->is_return = w->round.is_return || source_origin_returns_to(&d->record.origin, d->topic);
         if (!d->is_return)
             memory[i].refusal = source_dialect_prepare(
@@ -89,14 +94,19 @@ static bool send_round(struct source_session *session) {
     struct send_worker *w = (struct send_worker *)session;
     const struct connector *connector = session->definition->connector;
     struct source_delivery *deliveries = (void *)w->deliveries.p;
-    size_t count = prepare(w);
+    const size_t count = prepare(w);
+    w->verdict = (struct admission_verdict){0};
     if (count == 0)
         return true;
-    if (!source_session_connect(session, connector->writer_open, connector->writer_close)) {
+    bool ok = source_session_connect(session, connector->writer_open, connector->writer_close) &&
+              admission_decide(&w->admission, connector, session->handle, w->round.job, deliveries,
+                               count, &w->verdict);
+    if (!ok) {
         source_deliveries_settle(deliveries, count, SOURCE_DEFERRED, session->context.error);
-        return false;
+    } else if (w->verdict.count > 0) {
+        ok = connector->send(session->handle, deliveries, w->verdict.count);
+        admission_note_sent(&w->admission, deliveries, w->verdict.count);
     }
-    const bool ok = connector->send(session->handle, deliveries, count);
     if (!ok)
         (void)disconnect(session);
     return ok;
@@ -130,7 +140,7 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
     const char *error = w->session.is_ok              ? NULL
                         : w->session.context.error[0] ? w->session.context.error
                                                       : "the broker did not answer";
-    struct source_delivery *d = (void *)w->deliveries.p;
+    struct source_delivery *deliveries = (void *)w->deliveries.p, *d = deliveries;
     const struct letter_memory *memory = (void *)w->memory.p;
     const int64_t death_ms = r->definition->connector->hides_retries ? w->round.death_ms : 0;
     bool has_failed = false;
@@ -147,11 +157,16 @@ static void read_outcomes(struct runner *r, struct send_worker *w) {
             l->outcome = ROUND_SENT;
             continue;
         }
-        set_outcome(l, d++, error);
+        const bool was_admitted = (size_t)(d - deliveries) < w->verdict.count;
+        set_outcome(l, d++, was_admitted ? error : NULL);
         has_failed |= l->outcome == ROUND_FAILED;
         r->totals.sent += l->outcome == ROUND_SENT;
     }
     r->totals.errors += has_failed;
+    char obstacle[SOURCE_TEXT_MAX];
+    source_text_copy(w->verdict.obstacle, obstacle);
+    w->round.obstacle = span_str(memcpy(w->verdict.obstacle, obstacle, sizeof obstacle));
+    *admissions_need(&r->sender->admissions, w->round.topic) = w->admission;
     w->has_outcomes = true;
 }
 
@@ -198,6 +213,7 @@ static void begin_rounds(struct source_sender *s) {
             service_wait(service, &s->commit);
         if (start != ROUND_BEGUN)
             return;
+        w->admission = *admissions_need(&s->admissions, w->round.topic);
         source_session_start(&w->session, send_round);
     }
 }
@@ -275,5 +291,6 @@ void source_sender_free(struct source_sender *s) {
     barrier_cancel(&r->service->barrier, &s->commit);
     source_write_back_free(r->write_back);
     source_observer_free(r->observer);
+    free(s->admissions.items);
     free(s);
 }

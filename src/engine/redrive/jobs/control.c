@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "engine/inspect/late_failure.h"
+#include "engine/inspect/republish.h"
 #include "engine/redrive/jobs/cancel.h"
 #include "engine/redrive/jobs/decision.h"
 #include "engine/redrive/jobs/deployment.h"
@@ -21,6 +22,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 enum {
     REVIEW_PAUSE_MS = 1000, /* of a stopped job on a full disk */
@@ -55,11 +57,30 @@ static bool is_trial_sent(const struct job *j) {
     return trial_unsent(j) == 0 || r->counts.remaining == 0;
 }
 
+/* A suspect is unverified too, but already counts as a failure. */
+static uint64_t count_unproven(const struct job *j) {
+    const struct record_job *r = &j->image;
+    if (r->sample_passed || r->without_evidence)
+        return 0;
+    return r->counts.unverified - MIN(r->counts.unverified, j->sending.suspects);
+}
+
+struct span job_missing_proof(const struct job *j) {
+    const struct job_sending *s = &j->sending;
+    const char *reason = s->missing_proof ? s->missing_proof : s->sample_obstacle;
+    if (reason == NULL && j->image.without_evidence)
+        return span_str("the job did not wait for evidence");
+    return span_str(reason                 ? reason
+                    : s->suspected_failure ? s->suspected_failure
+                    : j->image.is_outbound
+                        ? "the source did not see a consumer take them"
+                        : "their consumer published them again" PASSED_ON_ADVICE);
+}
+
 struct job_decision job_next(const struct engine *e, const struct job *j, enum job_event event) {
     const struct record_job *r = &j->image;
     const enum job_phase stored = job_phase_of(r);
     const bool is_settled = job_sample_is_settled(e, j);
-    char reason[SAMPLE_REASON_MAX];
     const struct job_facts facts = {
         .phase = stored == JOB_PHASE_RUNNING && j->recent.is_checking ? JOB_PHASE_CHECKING : stored,
         .stop = job_stop_of(r),
@@ -69,6 +90,7 @@ struct job_decision job_next(const struct engine *e, const struct job *j, enum j
         .open = r->counts.open,
         .stalled = pacing_set_aside(j),
         .awaited = pacing_awaited(j),
+        .unproven = count_unproven(j),
         .share = job_failure_share(e, j),
         .recent = block_share(j, is_settled),
         .is_trial_sent = is_trial_sent(j),
@@ -76,7 +98,7 @@ struct job_decision job_next(const struct engine *e, const struct job *j, enum j
         .is_settled = is_settled,
         .needs_all_outcomes = pacing_needs_all_outcomes(e, j),
         .holds = r->hold,
-        .lacks_evidence = sample_lacks_evidence(j, reason),
+        .lacks_evidence = sample_obstacle(j) != NULL,
         .has_discards = r->counts.discarded > 0,
         .retries_sample = r->when_deployed && log_allows_format(e->log, PROBE_FORMAT),
         .is_out_of_retries = r->failed_samples >= LIMIT_PROBES,
@@ -150,7 +172,10 @@ static void stop(struct engine *e, struct job *j, int64_t now, enum job_stop cau
         snprintf(text, sizeof text, JOB_REASON_OUTAGE "%s of %s died again",
                  number_grouped(check.failed).text, number_grouped(check.total).text);
     } else if (cause == JOB_STOP_NO_EVIDENCE) {
-        (void)sample_lacks_evidence(j, text);
+        const struct span reason =
+            span_cut_utf8(sample_obstacle(j) ? span_str(sample_obstacle(j)) : job_missing_proof(j),
+                          sizeof text - sizeof NO_EVIDENCE);
+        snprintf(text, sizeof text, NO_EVIDENCE "%.*s", (int)reason.n, (const char *)reason.p);
     } else if (cause == JOB_STOP_TARGET_GONE) {
         snprintf(text, sizeof text, JOB_REASON_TARGET_GONE "%.*s is gone", (int)j->image.to_name.n,
                  (const char *)j->image.to_name.p);
@@ -243,7 +268,6 @@ static void carry_out(struct engine *e, struct job *j, int64_t now, struct job_d
     case JOB_DO_PAUSE:
     case JOB_DO_CONTINUE:
     case JOB_DO_OVERRULE_STOP:
-    case JOB_DO_WAIVE_EVIDENCE:
     case JOB_DO_ACCEPT_VERSION:
     case JOB_DO_CANCEL:
         assert(decision.action == JOB_DO_NOTHING);
@@ -307,7 +331,7 @@ static void overrule_stop(struct record_job *r, int64_t now) {
     resume(r, now);
 }
 
-void job_obey(const struct engine *e, struct record_job *r, int64_t now, enum job_action action) {
+void job_obey(struct record_job *r, int64_t now, enum job_action action) {
     if (action == JOB_DO_PAUSE) {
         job_set_state(r, JOB_PAUSED, now);
         r->stop_reason = (struct span){0}; /* of a failed version */
@@ -316,10 +340,6 @@ void job_obey(const struct engine *e, struct record_job *r, int64_t now, enum jo
     } else if (action == JOB_DO_CONTINUE) {
         resume(r, now);
     } else if (action == JOB_DO_OVERRULE_STOP) {
-        overrule_stop(r, now);
-    } else if (action == JOB_DO_WAIVE_EVIDENCE) {
-        /* If no failure can return, a window would wait for nothing. */
-        r->without_evidence |= log_allows_format(e->log, 4);
         overrule_stop(r, now);
     } else if (action == JOB_DO_ACCEPT_VERSION) {
         /* If nothing has succeeded yet, that version gets only another sample. */

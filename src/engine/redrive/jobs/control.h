@@ -11,4 +11,6 @@ bool job_due(struct engine *e, struct job *j, int64_t now, struct time_budget *b
 /* The decision for this event, from the job's current facts. */
 struct job_decision job_next(const struct engine *e, const struct job *j, enum job_event event);
 /* Applies the action for an operator's event to `r`, the job's next image. */
-void job_obey(const struct engine *e, struct record_job *r, int64_t now, enum job_action action);
+void job_obey(struct record_job *r, int64_t now, enum job_action action);
+/* Why the job's unverified letters have no proof. Valid until the next engine call. */
+struct span job_missing_proof(const struct job *j);

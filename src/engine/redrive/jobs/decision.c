@@ -86,13 +86,14 @@ static bool can_pass(const struct job_facts *f, struct failure_share share, uint
     if (f->is_settled)
         return true;
     const bool has_outcome = f->awaited == 0 || f->awaited < share.total;
-    share.failed += f->awaited;
+    share.failed += f->awaited + f->unproven;
     return has_outcome && !f->needs_all_outcomes && !failure_share_exceeds(share, limit_ppm);
 }
 
 static struct job_decision pass(const struct job_facts *f, struct trial t,
                                 struct failure_share share) {
-    if (f->lacks_evidence)
+    const struct failure_share at_worst = {share.failed + f->unproven, share.total};
+    if (f->lacks_evidence || failure_share_exceeds(at_worst, t.limit_ppm))
         return stop(JOB_STOP_NO_EVIDENCE);
     if (share.total == 0 && f->has_discards)
         return stop(f->obstacle == JOB_OBSTACLE_TARGET_GONE ? JOB_STOP_TARGET_GONE
@@ -179,7 +180,7 @@ static struct job_decision step(const struct job_facts *f) {
 
 static enum job_action resume(const struct job_facts *f) {
     if (f->phase == JOB_PHASE_HELD || f->phase == JOB_PHASE_STOPPED)
-        return f->stop == JOB_STOP_NO_EVIDENCE ? JOB_DO_WAIVE_EVIDENCE : JOB_DO_OVERRULE_STOP;
+        return JOB_DO_OVERRULE_STOP;
     if (f->phase == JOB_PHASE_FAILED_VERSION)
         return JOB_DO_ACCEPT_VERSION;
     return f->phase == JOB_PHASE_PAUSED ? JOB_DO_CONTINUE : JOB_DO_NOTHING;

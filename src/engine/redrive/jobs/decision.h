@@ -10,7 +10,7 @@
  *
  * J1 Only a job that is at work sends, and not while it awaits a deployment or a pause holds it.
  * J2 A job finishes only when no letter remains or is open.
- * J3 A trial passes as soon as it would pass even if all its open letters failed, and no earlier.
+ * J3 A trial passes as soon as it would pass even if all its open and unproven letters failed, and no earlier.
  * J4 Recent failures never stop a job. They only start a check.
  * J5 A job waits only for an open letter, an overtaken copy, a deployment or an operator. */
 #pragma once
@@ -83,6 +83,7 @@ struct job_facts {
     uint64_t remaining, open;
     uint64_t stalled,
         awaited; /* parts of `open`: as in struct job_sending, and those that can still fail */
+    uint64_t unproven; /* of the first sample: outcomes that are neither failures nor proven */
     struct failure_share share;  /* during a sample, the total includes its open letters */
     struct failure_share recent; /* and likewise during a check */
 
@@ -115,7 +116,6 @@ enum job_action {
     JOB_DO_PAUSE,
     JOB_DO_CONTINUE,
     JOB_DO_OVERRULE_STOP,
-    JOB_DO_WAIVE_EVIDENCE, /* and overrule the stop */
     JOB_DO_ACCEPT_VERSION,
     JOB_DO_CANCEL,
 };

@@ -258,6 +258,8 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     v.sent -= v.unsent;
     v.refusal = span_str(j->sending.refusal);
     v.suspected_failure = span_str(j->sending.suspected_failure);
+    if (image.counts.unverified > 0)
+        v.missing_proof = job_missing_proof(j);
     v.warnings.resent = j->sending.resent;
     v.warnings.equal_contents = j->sending.equal_contents;
     if (image.awaits_deployment && job_needs_deployment(&image))
@@ -512,7 +514,7 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
         return change->has_state && change->state == j->image.state ? OK : ERR_WRONG_STATE;
     struct record_job r = job_image(j);
     if (change->has_state)
-        job_obey(e, &r, now, job_next(e, j, event_of(change->state)).action);
+        job_obey(&r, now, job_next(e, j, event_of(change->state)).action);
     if (change->has_rate)
         r.rate_milli = change->rate_milli;
     if (change->has_stop_if)

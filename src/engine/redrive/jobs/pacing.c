@@ -154,8 +154,7 @@ uint64_t pacing_room(const struct engine *e, int64_t now, const struct job *j) {
         return trial_unsent(j);
     if (!job_is_paced(r) || (!starts_slowly(r) && has_unattended_destination(e, now, j)))
         return UINT64_MAX;
-    const uint64_t size =
-        j->sending.open_max != 0 ? MIN(j->window.size, j->sending.open_max) : j->window.size;
+    const uint64_t size = j->window.size;
     /* Parked letters get no outcome, and must not block those of other keys. */
     if (job_is_parked(e, j))
         return size;
@@ -350,6 +349,7 @@ void pacing_view(struct engine *e, int64_t now, const struct job *j, struct job_
         v->waiting_for = span_str("the consumers are retrying letters that they had acknowledged");
     } else if (v->state == JOB_WAITING || (r->is_outbound && r->counts.open > 0)) {
         const char *error = v->unsent > 0 ? engine_lanes_error(e, r->queue_name) : NULL;
+        error = error ? error : lanes_obstacle(e, j->number);
         v->waiting_for = span_str(error ? error : j->sending.waiting_for);
         const bool is_observed = j->sending.cohorts != NULL && j->sending.ignores_timers;
         v->wait_ms = is_observed && !error && v->state != JOB_WAITING ? j->sending.wait_ms : 0;

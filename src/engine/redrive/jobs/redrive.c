@@ -239,7 +239,7 @@ static uint32_t redrive_batch(struct engine *e, struct redrive_step *step, uint3
     log_frame_end(e->log);
     /* Not only for an outbound job: the queue may have got its source after the selection. */
     for (uint32_t i = 0; i < n; i++)
-        lanes_add(e, ids[i]);
+        lanes_add(e, ids[i], false);
     return n;
 }
 

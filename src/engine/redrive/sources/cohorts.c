@@ -6,7 +6,6 @@
 #include "engine/prefetch.h"
 #include "engine/redrive/jobs/destinations.h"
 #include "engine/redrive/jobs/pacing.h"
-#include "engine/redrive/jobs/phase.h"
 #include "engine/redrive/sources/duplicate_links.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
@@ -235,6 +234,8 @@ struct cohort_view engine_cohort_view(struct engine *e, uint64_t id) {
         const struct slot *s = member_slot(e, c, i);
         if (s == NULL)
             continue;
+        if (view.sent_at == 0 || (int64_t)s->updated_at < view.sent_at)
+            view.sent_at = (int64_t)s->updated_at;
         const struct outbound_route route = outbound_route_of_job(e, s, &j->image);
         (void)send_targets_add(e, &view.targets, s, &route);
     }
@@ -302,7 +303,8 @@ static void split_proven(struct job *j, struct cohort *c, int64_t clock_ms,
     c->progress_at = clock_ms;
     j->sending.has_single_proofs = c->is_overtaken = part->is_sealed = true;
     part->wait_basis = c->wait_basis;
-    part->may_miss_failures = c->may_miss_failures;
+    if (c->doubt)
+        text_replace(&part->doubt, span_str(c->doubt));
     prove(j, part, clock_ms, report->return_ms);
 }
 
@@ -313,9 +315,8 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
     if (c == NULL || is_decided(c))
         return;
     c->wait_basis = report->wait_basis;
-    c->may_miss_failures = report->may_miss_failures;
-    if (report->open_max != 0)
-        j->sending.open_max = report->open_max;
+    if (report->doubt.n > 0)
+        text_replace(&c->doubt, report->doubt);
     if (c->depth == 0 && job_is_paced(&j->image)) {
         c->depth = report->depth;
         c->depth_at = clock_ms;
@@ -327,6 +328,7 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         clock_ms - c->active_at < MIN(c->period_ms / 2, IDLE_AFTER_MS))
         return;
     c->evidence = report->evidence;
+    c->is_settled = report->is_settled && report->evidence == EVIDENCE_ACTIVE;
     text_replace(&c->reason, report->reason);
     if (report->has_advanced || c->evidence == EVIDENCE_ACTIVE || c->evidence == EVIDENCE_PROVEN)
         c->progress_at = clock_ms;
@@ -440,10 +442,12 @@ static bool is_sampling(const struct job *j) {
 static enum err close_member(struct engine *e, struct job *j, struct cohort *c,
                              const struct slot *s, int64_t now, int64_t clock_ms) {
     const struct job_window window = j->window;
-    const enum err err = outbound_end_observation(
-        e, s, now, c->evidence == EVIDENCE_PROVEN && !c->may_miss_failures);
+    const bool was_taken = c->evidence == EVIDENCE_PROVEN || c->is_settled || c->consumed > 0;
+    const enum err err = outbound_end_observation(e, s, now, was_taken && !c->doubt);
     if (err != OK)
         return err;
+    if (!was_taken || c->doubt)
+        text_replace(&j->sending.missing_proof, span_str(was_taken ? c->doubt : c->reason));
     late_returns_note_closing(j, c, now, clock_ms);
     if (c->is_unfinished)
         text_replace(&j->sending.suspected_failure, span_str(c->reason));
@@ -526,9 +530,10 @@ static void explain_wait(const struct engine *e, struct job *j, int64_t clock_ms
             c->wait_basis ? c->wait_basis : "a default");
     else if (c && c->reason && c->evidence == EVIDENCE_ACTIVE)
         snprintf(text, sizeof text,
-                 "%s; the letters count as unverified after one observation period of %" PRId64
+                 "%s; the letters count as %s after one observation period of %" PRId64
                  " s, which --observe sets; %s",
-                 c->reason, c->period_ms / 1000, way_out);
+                 c->reason, c->is_settled ? "processed" : "unverified", c->period_ms / 1000,
+                 way_out);
     else if (c && c->reason)
         snprintf(text, sizeof text, "%s; %s", c->reason, way_out);
     text_replace(&j->sending.waiting_for, span_str(text));
@@ -555,16 +560,13 @@ bool cohorts_override_timers(const struct job *j) {
     return needs_evidence(j) || (is_observed(j) && j->sending.ignores_timers);
 }
 
-bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_REASON_MAX]) {
+const char *sample_obstacle(const struct job *j) {
     const char *obstacle = j->sending.sample_obstacle;
     /* A letter that returned is evidence itself, unlike an unverified one that was recalled. */
     const bool have_all_returned = j->image.counts.succeeded + j->image.counts.unverified == 0;
     if (!is_sampling(j) || (j->sending.has_evidence && !obstacle) || have_all_returned)
-        return false;
-    snprintf(
-        ret_reason, SAMPLE_REASON_MAX, NO_EVIDENCE "%s",
-        obstacle
-            ? obstacle
-            : "it was not observed, because the server restarted, the source was removed or its letters went to workers");
-    return true;
+        return NULL;
+    return obstacle
+               ? obstacle
+               : "it was not observed, because the server restarted, the source was removed or its letters went to workers";
 }

@@ -9,5 +9,5 @@
 void cohort_add(struct engine *e, const struct slot *s, int64_t clock_ms, struct span sent_id);
 /* True if the job's sent letters close with their cohorts, and not when their timers fire. */
 bool cohorts_override_timers(const struct job *j);
-/* For a sample whose letters all have an outcome. The reason begins with NO_EVIDENCE. */
-bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_REASON_MAX]);
+/* Why a sample cannot pass, whatever its counts are; or NULL. Its letters all have an outcome. */
+const char *sample_obstacle(const struct job *j);

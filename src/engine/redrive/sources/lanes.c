@@ -37,14 +37,19 @@ static struct send_lane *lane_need(struct source_lanes *all, uint32_t job, struc
     return lane;
 }
 
+static void lane_free(struct send_lane *lane) {
+    free(lane->texts);
+    free(lane->error);
+    free(lane->obstacle);
+    free(lane);
+}
+
 void lane_prune(struct source_lanes *all, struct send_lane *lane) {
     if (lane->count > 0 || lane->rounds > 0)
         return;
     TAILQ_REMOVE(&all->lanes, lane, link);
     hash_table_remove(&all->by_name, &lane->by_name);
-    free(lane->texts);
-    free(lane->error);
-    free(lane);
+    lane_free(lane);
 }
 
 struct lane_letter *lane_letter_find(const struct source_lanes *all, uint64_t id) {
@@ -70,8 +75,8 @@ void lane_letter_remove(struct source_lanes *all, struct lane_letter *l) {
 
 /* -- filling ----------------------------------------------------------------------------------- */
 
-static void add_letter(struct engine *e, struct source_lanes *all, const struct slot *s,
-                       bool may_be_repeat) {
+static struct lane_letter *add_letter(struct engine *e, struct source_lanes *all,
+                                      const struct slot *s) {
     struct lane_letter *l = lane_letter_find(all, s->id);
     if (l) /* of an earlier redrive, whose second death came before its confirmation */
         lane_letter_remove(all, l);
@@ -81,13 +86,15 @@ static void add_letter(struct engine *e, struct source_lanes *all, const struct 
                               .id = s->id,
                               .redrive_count = slot_letter(&e->st, s)->redrive_count,
                               .position = log_end(e->log),
-                              .may_be_repeat = may_be_repeat,
+                              .is_forced = j && j->image.force,
                               .is_withdrawn = j && job_has_ended(j)};
     all->has_withdrawals |= l->is_withdrawn;
     TAILQ_INSERT_TAIL(&l->lane->letters, l, link);
     hash_table_add(&all->by_id, &l->by_id, s->id);
     l->lane->count++;
-    l->lane->idle_until = 0;
+    if (l->lane->full_at == 0)
+        l->lane->idle_until = 0;
+    return l;
 }
 
 static struct source_lanes **link_of(struct engine *e, const struct queue *q) {
@@ -143,17 +150,18 @@ struct source_lanes *lanes_of(struct engine *e, const struct queue *q) {
         i = set_after(&e->st, q, SET_UNSENT, 0, slot_arrival(&e->st, s));
     }
     for (; order.next < order.count; order.next++)
-        add_letter(e, all, slot_at(&e->st, slot_find(&e->st, send_order_peek(&order))), true);
+        add_letter(e, all, slot_at(&e->st, slot_find(&e->st, send_order_peek(&order))))
+            ->may_be_repeat = true;
     send_order_release(&order);
     buf_release(&e->provenance);
     e->provenance = in_use;
     return all;
 }
 
-void lanes_add(struct engine *e, uint64_t id) {
+void lanes_add(struct engine *e, uint64_t id, bool is_forced) {
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
     if (slot_set(s) == SET_UNSENT)
-        add_letter(e, lanes_of(e, queue_at(&e->st, s->queue)), s, false);
+        add_letter(e, lanes_of(e, queue_at(&e->st, s->queue)), s)->is_forced |= is_forced;
 }
 
 bool lane_has_room(struct engine *e, const struct job *j, struct span topic) {
@@ -182,6 +190,15 @@ uint64_t lanes_count(const struct engine *e, uint32_t job) {
 
 uint64_t lanes_count_failing(const struct engine *e, uint32_t job) {
     return count_letters(e, job, true);
+}
+
+const char *lanes_obstacle(const struct engine *e, uint32_t job) {
+    for (const struct source_lanes *all = e->lanes; all; all = all->next)
+        for (const struct send_lane *lane = TAILQ_FIRST(&all->lanes); lane;
+             lane = TAILQ_NEXT(lane, link))
+            if (lane->job == job && lane->count > 0 && lane->obstacle)
+                return lane->obstacle;
+    return NULL;
 }
 
 /* Removes failed letters that have died again meanwhile: no round does that while their job is stopped. */
@@ -251,9 +268,7 @@ static void forget(struct source_lanes **link) {
             next = TAILQ_NEXT(l, link);
             free(l);
         }
-        free(lane->texts);
-        free(lane->error);
-        free(lane);
+        lane_free(lane);
     }
     hash_table_release(&all->by_name);
     hash_table_release(&all->by_id);

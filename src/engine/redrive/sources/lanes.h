@@ -17,7 +17,7 @@ struct lane_letter {
     uint64_t position;    /* it waits until the log is durable up to here */
     uint64_t key, record; /* hashes; 0: none, or not read yet */
     int64_t retry_at, backoff_ms;
-    bool is_in_flight, may_be_repeat, is_withdrawn;
+    bool is_in_flight, may_be_repeat, is_withdrawn, is_forced;
 };
 
 struct send_lane {
@@ -34,6 +34,8 @@ struct send_lane {
     uint64_t position;         /* after its last outcomes */
     size_t round_max, key_max; /* letters in the next round, and of one key */
     char *error;               /* the latest, or NULL */
+    char *obstacle;            /* of the latest round, or NULL */
+    int64_t full_at;           /* since then, no round has found room; or 0 */
 };
 
 struct source_lanes {
@@ -60,11 +62,13 @@ enum err lanes_withdraw_marked(struct engine *e, int64_t now, struct source_lane
 /* False while the letters that were unsent at the start are being prefetched. `q` may be NULL. */
 bool lanes_are_ready(struct engine *e, const struct queue *q);
 /* Call after a message was redriven. Ignores one that goes to workers. */
-void lanes_add(struct engine *e, uint64_t id);
+void lanes_add(struct engine *e, uint64_t id, bool is_forced);
 bool lane_has_room(struct engine *e, const struct job *j, struct span topic);
 uint64_t lanes_count(const struct engine *e, uint32_t job);
 /* Only those in lanes whose last round failed entirely. */
 uint64_t lanes_count_failing(const struct engine *e, uint32_t job);
+/* Why one of the job's lanes waits for room, or NULL. Valid until the next round ends. */
+const char *lanes_obstacle(const struct engine *e, uint32_t job);
 /* Makes the unsent letters of a job (0: all) dead again. Those in flight, and after ERR_DISK_FULL the rest, follow later. */
 enum err lanes_withdraw(struct engine *e, int64_t now, const struct queue *q,
                         uint32_t job) MUST_CHECK;

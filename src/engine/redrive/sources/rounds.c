@@ -24,6 +24,7 @@
 enum { BACKOFF_MIN_MS = 250, BACKOFF_MAX_MS = 10000, IDLE_MS = 50 };
 enum { SLOW_ROUND_MS = 1000 }; /* after this time, the lane's other letters stop waiting for it */
 enum { HUNG_ROUND_MS = 5000 }; /* and after this time, other lanes of its destination */
+enum { FULL_POLLS_PER_AGE = 10, FULL_POLL_MAX_MS = 1000 };
 enum { ROUND_GROWTH = 4, ROUND_LETTERS_MIN = 32 };
 
 /* -- counting by hash -------------------------------------------------------------------------- */
@@ -155,6 +156,7 @@ static bool take(struct selection *sel, struct lane_letter *l, const struct slot
         .mark = {l->id, l->redrive_count, m.created_at},
         .attempt = sel->job && sel->job->image.when_deployed ? (uint32_t)s->deliveries + 1 : 0,
         .may_be_repeat = l->may_be_repeat,
+        .is_forced = l->is_forced,
         .record = record_identity(e, s, &m, l->lane->topic, sel->request->is_log)};
     letter.is_duplicate = record_was_sent(e, l->id, letter.record, sel->request->is_log);
     if (awaits_prefetch(sel))
@@ -274,6 +276,21 @@ static struct lane_letter *in_flight(const struct source_lanes *all, const struc
     return l && l->is_in_flight && l->redrive_count == r->mark.redrive_count ? l : NULL;
 }
 
+/* A destination without room has not failed, so it is read again soon, and less often while it stays full. */
+static void schedule_next(struct send_lane *lane, const struct send_round *round, size_t attempted,
+                          size_t failed, int64_t clock_ms) {
+    free(lane->obstacle);
+    lane->obstacle = NULL;
+    if (round->obstacle.n > 0)
+        text_replace(&lane->obstacle, round->obstacle);
+    const bool is_full = lane->obstacle && attempted == 0;
+    lane->full_at = !is_full ? 0 : lane->full_at != 0 ? lane->full_at : clock_ms;
+    const int64_t pause_ms = IDLE_MS + (clock_ms - lane->full_at) / FULL_POLLS_PER_AGE;
+    lane->idle_until = is_full ? clock_ms + MIN(pause_ms, FULL_POLL_MAX_MS) : 0;
+    lane->backoff_ms = failed == attempted && !is_full ? next_backoff(lane->backoff_ms) : 0;
+    lane->retry_at = clock_ms + lane->backoff_ms;
+}
+
 /* Sets the size and the time of the lane's next round. A connector attempts as many letters as fit one round trip, and the
  * others are read again. If it took them from the front, it was full, and the next round offers only a few more. If it
  * passed over some, it needs a wider choice. */
@@ -299,8 +316,7 @@ static void adapt(const struct source_lanes *all, struct send_lane *lane,
     lane->round_max =
         MIN(MAX(wanted, is_whole ? lane->round_max : ROUND_LETTERS_MIN), ROUND_LETTERS_MAX);
     lane->key_max = MAX(2 * key_max, is_whole ? lane->key_max : 0);
-    lane->backoff_ms = failed == attempted ? next_backoff(lane->backoff_ms) : 0;
-    lane->retry_at = clock_ms + lane->backoff_ms;
+    schedule_next(lane, round, attempted, failed, clock_ms);
 }
 
 static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
@@ -349,7 +365,6 @@ enum err engine_round_end(struct engine *e, int64_t now, int64_t clock_ms, struc
                 return err;
         }
         lane->rounds--;
-        lane->idle_until = 0;
         lane->position = log_end(e->log);
         lane_prune(all, lane);
     }
