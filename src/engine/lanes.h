@@ -41,8 +41,8 @@ struct send_round {
     uint32_t job; /* 0: replays and edits */
     struct span topic;
     bool is_return;
-    bool keeps_retry_counts; /* so that a failure returns at once */
-    int64_t began_at;        /* on the request's clock */
+    bool is_sample, awaits_proof; /* of its job */
+    int64_t began_at;             /* on the request's clock */
     int64_t death_ms; /* death_times_estimate_ms of its job; -1 without one, or after its sample */
     int64_t observe_ms; /* the setting of its job, or 0 */
     struct span

@@ -218,6 +218,7 @@ struct source_destination {
     bool has_unknown_retries;         /* inspect() may set it too */
     int64_t death_ms, late_return_ms; /* see engine/return_time.h */
     int64_t observe_ms;               /* the setting of the job, or else of the source; 0: none */
+    bool keeps_retry_count;           /* the letters are sent with their retries used up */
     struct span patch;                /* of a planned job, or empty */
 
     /* Set by inspect(), for the duration of a plan. */

@@ -290,9 +290,14 @@ const char *source_dialect_prepare(const struct source_config *config, struct so
     return m.refusal;
 }
 
+static bool has_own_retry_count(struct span headers) {
+    return attempt_history_read(headers).has_unknown_retries;
+}
+
 void source_dialect_inspect(const struct source_config *config, struct source_destination *d) {
     const char *obstacle = NULL, *note = NULL, *refusal = NULL;
-    bool may_have_copies = false, has_retry_count = false;
+    bool may_have_copies = false, has_retry_count = false, keeps_own_count = false,
+         loses_own_count = false;
     struct buf options = {.max = SIZE_MAX};
     for (size_t i = 0; i < d->example_count; i++) {
         struct letter l;
@@ -303,12 +308,19 @@ void source_dialect_inspect(const struct source_config *config, struct source_de
         obstacle = m.obstacle != NULL ? m.obstacle : obstacle;
         refusal = m.refusal != NULL ? m.refusal : refusal;
         note = m.note != NULL ? m.note : note;
-        has_retry_count |= dialect_has_retry_count(&l.view);
+        if (dialect_has_retry_count(&l.view))
+            has_retry_count = true;
+        else if (has_own_retry_count(m.headers) && d->patch.n == 0)
+            keeps_own_count = true;
+        else
+            loses_own_count |=
+                has_own_retry_count(l.view.letter.headers) || d->examples[i].origin.attempts > 1;
         may_have_copies |= d->examples[i].reason == REASON_REJECTED &&
                            span_equal_str(d->examples[i].origin.dialect, "x-death") &&
                            span_equal_str(span_str(dialect_framework(&l.view)), "symfony");
         dialect_view_release(&l.view);
     }
+    d->keeps_retry_count = (has_retry_count || keeps_own_count) && !loses_own_count;
     if (options.n > 0)
         source_destination_report(d, FINDING_WARNING,
                                   "Some letters for %.*s " ATTEMPT_COUNTER_ADVICE "%.*s.",
@@ -330,9 +342,13 @@ void source_dialect_inspect(const struct source_config *config, struct source_de
     if (has_retry_count)
         source_destination_report(
             d, FINDING_NOTE,
-            "Some letters for %.*s have a retry counter. Those of a sample (the default one, --sample or --hold) keep it, so that a "
-            "failure returns at once. The others get all their retries again, and can fail after the job has ended.",
-            (int)d->topic.n, d->topic.p);
+            "Some letters for %.*s have a retry counter. %s, so that a failure returns at once.%s",
+            (int)d->topic.n, d->topic.p,
+            d->observe_ms > 0 ? "Those of a sample keep it"
+                              : "In a job that awaits proof, they keep it",
+            d->observe_ms > 0
+                ? " The others get all their retries again."
+                : " With --observe, those after the sample get all their retries again.");
     if (note != NULL)
         source_destination_report(d, FINDING_NOTE, "Some letters for %.*s are changed: %s.",
                                   (int)d->topic.n, d->topic.p, note);

@@ -97,10 +97,14 @@ static bool lacks_retry_time(const struct source_destination *d) {
            d->observe_ms + d->framework_retry_ms + d->forecast.retry_ms + d->late_return_ms == 0;
 }
 
+static bool may_fail_unseen(const struct source_destination *d) {
+    return lacks_retry_time(d) && !d->keeps_retry_count;
+}
+
 const char *destination_doubt(const struct source_destination *d) {
     if (d->no_way_back[0] != '\0')
         return d->no_way_back;
-    return lacks_retry_time(d)
+    return may_fail_unseen(d)
                ? "the letters show retries of unknown length, so a failure may still return; "
                  "declare their length with --observe, on the redrive or the source"
                : NULL;
@@ -128,7 +132,7 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
     if (!connector->inspect(writer, in->destinations, in->count))
         return false;
     for (struct source_destination *d = in->destinations; d < in->destinations + in->count; d++)
-        if (lacks_retry_time(d))
+        if (may_fail_unseen(d))
             source_destination_report(
                 d, FINDING_WARNING,
                 "The letters for %.*s show retries of unknown length, so they will end as unverified, and a sample holds the job. Declare the length with --observe.",

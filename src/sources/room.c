@@ -44,7 +44,7 @@ static void note_departures(struct room *r, int64_t ttl_ms, const struct destina
                             int64_t depth, int64_t now) {
     const bool may_be_expiry =
         r->resume_at != 0 && evidence_may_have_expired(now - r->burst_at, ttl_ms);
-    int64_t taken = may_be_expiry ? 0 : MAX(r->depth - depth, 0);
+    int64_t taken = may_be_expiry || depth != load->messages ? 0 : MAX(r->exact_depth - depth, 0);
     if (load->settled >= 0)
         taken = r->load.settled >= 0 ? MAX(load->settled - r->load.settled, 0) : 0;
     /* A message that has only been delivered may wait in a consumer's buffer, so it shows no rate. */
@@ -71,12 +71,13 @@ static int64_t count_taken_in_half(const struct room *r, int64_t ttl_ms, int64_t
 }
 
 static void review_burst(struct room *r, int64_t ttl_ms, int64_t now) {
+    const int64_t size = r->stalls > 0 ? 1 : MAX(ttl_ms / 2 / ASSUMED_MESSAGE_MS, 1);
     if (r->own > 0 && r->resume_at == 0 && now - MAX(r->burst_at, r->taken_at) >= ttl_ms / 2) {
         r->stalls = MIN(r->stalls + 1, STALLS_MAX);
         r->resume_at = now + (MAX(ttl_ms, READING_VALID_MS) << r->stalls);
         r->burst = 0;
-    } else if (r->own == 0 && now >= r->resume_at) {
-        r->burst = r->stalls > 0 ? 1 : MAX(ttl_ms / 2 / ASSUMED_MESSAGE_MS, 1);
+    } else if (r->own <= size / 2 && now >= r->resume_at) {
+        r->burst = size - r->own;
         r->burst_at = now;
         r->resume_at = 0;
     }
@@ -92,6 +93,8 @@ void room_note_reading(struct room *r, const struct destination_limits *limits,
     r->load = *load;
     r->read_at = now;
     r->depth = depth;
+    if (depth == load->messages)
+        r->exact_depth = depth;
     r->own = MIN(r->own, depth);
     if (limits->ttl_ms < 0)
         return;
@@ -106,6 +109,7 @@ void room_note_send(struct room *r, size_t bytes) {
     r->sent_bytes += (int64_t)bytes;
     r->own++;
     r->depth++;
+    r->exact_depth++;
     r->credit -= r->credit > 0;
     r->burst -= r->burst > 0;
 }

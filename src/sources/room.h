@@ -2,7 +2,7 @@
  *
  * R1 Under a length limit, letters enter only the first half of a queue. Letters that are put back may fill it.
  * R2 Under a time to live, the queue holds at most what its consumers take in half of that time. While that is unknown, letters go in small
- *    bursts, each after the previous one has left.
+ *    bursts, each after most of the previous one has left.
  * R3 After a burst that may have expired, the next one is a single letter, and follows a pause that doubles each time. */
 #pragma once
 
@@ -17,6 +17,7 @@ struct room {
     int64_t sent, sent_bytes; /* all letters so far */
     int64_t own;              /* at most so many of them are still in the queue */
     int64_t depth;            /* at the latest reading, plus the letters sent since then */
+    int64_t exact_depth;      /* the same for the latest reading that included all letters */
     /* Values of `sent` at two times. The letters after the older one may be missing from a reading. */
     struct room_mark {
         int64_t at, count;

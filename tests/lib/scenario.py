@@ -53,14 +53,21 @@ class Scenario:
         assert self.job()["remaining"] == len(letters) - sample and not self.entries("done")
         self.nixie.call("PATCH", f"/redrives/{self.job_id}", {"state": "cancelled"})
 
-    def redrive_after_the_fix(self, count, sample, **members):
+    def redrive_after_the_fix(self, count, sample, has_proof=True, **members):
+        """Without a proof, the operator has to resume the job after its sample."""
         job = self.redrive(sample=sample, **members)
+        if not has_proof:
+            assert (job["state"], job["unverified"]) == ("stopped", sample) and "no evidence" in job["stop_reason"], job
+            self.nixie.call("PATCH", f"/redrives/{self.job_id}", {"state": "running"})
+            self.wait("the job stops or ends", lambda: self.job()["state"] in ("stopped", "done"))
+            job = self.job()
+        assert job["unverified"] == (0 if has_proof else count), job
         assert (job["state"], job["selected"], job["died_again"], job["skipped"]) == ("done", count, 0, 0), job
         self.wait("every message is processed", lambda: set(self.entries("done")) == set(range(count)))
         assert self.letters() == []
 
 
-def run_scenario(nixie, produce, fix, ledger, count=12, sample=2, **members):
+def run_scenario(nixie, produce, fix, ledger, count=12, sample=2, has_proof=True, **members):
     """`produce(count)` publishes the messages 0 to count - 1, and `fix()` switches the consumer's bug off. `members` are added to
     both redrive requests. Returns the letters as they were first collected, for assertions about their origin and error.
 
@@ -72,5 +79,5 @@ def run_scenario(nixie, produce, fix, ledger, count=12, sample=2, **members):
     assert len(letters) == count and set(scenario.entries("failed")) == set(range(count)), (letters, scenario.entries("failed"))
     scenario.redrive_with_the_bug(letters, sample, **members)
     fix()
-    scenario.redrive_after_the_fix(count, sample, **members)
+    scenario.redrive_after_the_fix(count, sample, has_proof, **members)
     return letters

@@ -160,6 +160,7 @@ unit_tests = [
   'signature',
   'outbox',
   'source_depth',
+  'source_room',
   'source_sqs_endpoint',
   'sources',
   'source_monitoring',

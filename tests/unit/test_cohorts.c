@@ -8,8 +8,8 @@
 enum { PERIOD_S = 10 };
 
 static const char *failing_topic = "", *abandoned_topic = "";
-static uint64_t queue_depth, open_max;
-static bool is_advancing;
+static uint64_t queue_depth;
+static bool is_advancing, is_settled;
 
 static uint32_t send_first(unsigned letters, struct job_new options) {
     begin();
@@ -28,7 +28,7 @@ static void report(uint64_t id, enum evidence evidence) {
                                          .wait_ms = PERIOD_S * INT64_C(1000),
                                          .has_advanced = is_advancing,
                                          .depth = queue_depth,
-                                         .open_max = open_max};
+                                         .is_settled = is_settled};
     engine_cohort_report(rig.engine, rig.now, id, &result);
 }
 
@@ -76,28 +76,45 @@ static void by_default_the_wait_ends_once_the_consumer_has_stalled(void) {
     }
 }
 
-static void without_proof_the_window_at_most_doubles_per_period(void) {
+static void an_active_consumer_does_not_pass_a_sample(void) {
     const uint32_t number = send_first(30, (struct job_new){.sample = 2});
-    for (uint64_t sent_max = 2; sent_max <= 30; sent_max = 2 * sent_max + 2) {
-        observe(EVIDENCE_ACTIVE, PERIOD_S);
-        CHECK_EQ(job(number).sent, sent_max);
-    }
-    observe(EVIDENCE_ACTIVE, PERIOD_S);
-    restart();
-    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 30);
+    observe(EVIDENCE_ACTIVE, 3 * PERIOD_S);
+    const struct job_view v = job(number);
+    CHECK(v.state == JOB_STOPPED && contains(v.stop_reason, "the reason"));
+    CHECK(v.sent == 2 && v.counts.unverified == 2 && contains(v.missing_proof, "the reason"));
     end();
 }
 
-static void the_window_stays_within_the_room_of_its_destination(void) {
-    open_max = 5;
-    const uint32_t number = send_first(60, (struct job_new){.sample = 2});
-    for (int i = 0; i < 20 * PERIOD_S; i++) {
-        observe(EVIDENCE_PROVEN, 1);
-        CHECK(job(number).counts.open <= open_max);
+static void after_a_resume_without_proof_the_window_at_most_doubles_per_period(void) {
+    const uint32_t number = send_first(32, (struct job_new){.sample = 2});
+    observe(EVIDENCE_ACTIVE, 2 * PERIOD_S);
+    change(number, JOB_RUNNING);
+    CHECK(!job(number).without_evidence);
+    for (uint64_t sent = 2, window = 4; sent < 32; window *= 2) {
+        observe(EVIDENCE_ACTIVE, PERIOD_S);
+        CHECK(job(number).sent > sent && job(number).sent <= sent + window);
+        sent = job(number).sent;
     }
-    CHECK(job(number).state == JOB_DONE);
-    open_max = 0;
+    observe(EVIDENCE_ACTIVE, 2 * PERIOD_S);
+    restart();
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 32);
+    CHECK(job(number).missing_proof.n > 0);
     end();
+}
+
+static void counters_prove_a_cohort_only_at_the_end_of_its_period(void) {
+    for (int is_lasting = 0; is_lasting <= 1; is_lasting++) {
+        const uint32_t number = send_first(5, (struct job_new){.sample = 2});
+        is_settled = true;
+        observe(EVIDENCE_ACTIVE, PERIOD_S - 2);
+        CHECK_EQ(job(number).counts.succeeded, 0);
+        is_settled = is_lasting;
+        observe(EVIDENCE_ACTIVE, 4);
+        CHECK_EQ(job(number).counts.unverified, is_lasting ? 0 : 2);
+        CHECK_EQ(job(number).state, is_lasting ? JOB_RUNNING : JOB_STOPPED);
+        is_settled = false;
+        end();
+    }
 }
 
 static void one_idle_reading_does_not_report_an_absent_consumer(void) {
@@ -159,7 +176,9 @@ static void a_job_without_evidence_stops_until_it_is_resumed(void) {
               !v.is_awaiting_approval && v.sent == 2);
         change(number, JOB_RUNNING);
         pass(1);
-        CHECK_EQ(send_all(), 3);
+        CHECK_EQ(send_all(), 2);
+        observe(EVIDENCE_UNAVAILABLE, 3 * PERIOD_S);
+        CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 5);
         end();
     }
 }
@@ -236,7 +255,7 @@ static void letters_beyond_the_depth_of_their_queue_free_the_window(void) {
     observe(EVIDENCE_ACTIVE, PERIOD_S / 2);
     CHECK_EQ(job(number).counts.open, 1000);
     observe(EVIDENCE_ACTIVE, 2 * PERIOD_S);
-    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 1000);
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 8);
     queue_depth = 0;
     end();
 }
@@ -412,8 +431,9 @@ int main(void) {
     RUN(each_consumer_of_a_record_has_its_own_outcome);
     RUN(a_job_waits_for_its_consumer_and_continues_after_the_proof);
     RUN(by_default_the_wait_ends_once_the_consumer_has_stalled);
-    RUN(without_proof_the_window_at_most_doubles_per_period);
-    RUN(the_window_stays_within_the_room_of_its_destination);
+    RUN(an_active_consumer_does_not_pass_a_sample);
+    RUN(after_a_resume_without_proof_the_window_at_most_doubles_per_period);
+    RUN(counters_prove_a_cohort_only_at_the_end_of_its_period);
     RUN(one_idle_reading_does_not_report_an_absent_consumer);
     RUN(each_wait_names_the_option_that_ends_it);
     RUN(an_absence_does_not_complete_a_period);

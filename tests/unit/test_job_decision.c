@@ -118,7 +118,6 @@ static void check_step(const struct job_facts *f) {
     case JOB_DO_PAUSE:
     case JOB_DO_CONTINUE:
     case JOB_DO_OVERRULE_STOP:
-    case JOB_DO_WAIVE_EVIDENCE:
     case JOB_DO_ACCEPT_VERSION:
     case JOB_DO_CANCEL:
         reject("only an operator does this", f);
@@ -207,6 +206,28 @@ static void a_sample_is_decided_once_all_its_endings_agree(void) {
                 }
 }
 
+static void a_sample_passes_only_if_enough_of_it_is_proven(void) {
+    for (uint64_t failed = 0; failed <= 2; failed++)
+        for (uint64_t unproven = 0; unproven <= 4; unproven++)
+            for (uint64_t open = 0; open <= 1; open++) {
+                const struct job_facts f = {.phase = JOB_PHASE_SAMPLING,
+                                            .stop_if_ppm = 20 * PERCENT,
+                                            .remaining = 1,
+                                            .open = open,
+                                            .awaited = open,
+                                            .unproven = unproven,
+                                            .share = {failed, 10},
+                                            .is_trial_sent = true,
+                                            .is_settled = open == 0};
+                const struct job_decision d = job_decide(&f, JOB_EVENT_STEP);
+                const bool passes = failed + unproven + open <= 2;
+                CHECK_EQ(d.action, passes ? JOB_DO_ENTER_PHASE
+                                   : open ? JOB_DO_AWAIT_OUTCOMES
+                                          : JOB_DO_STOP);
+                CHECK_EQ(d.stop, passes || open ? JOB_STOP_NONE : JOB_STOP_NO_EVIDENCE);
+            }
+}
+
 static void every_phase_answers_an_operator(void) {
     static const enum job_action resumes[JOB_PHASE_COUNT] = {
         [JOB_PHASE_FAILED_VERSION] = JOB_DO_ACCEPT_VERSION,
@@ -219,8 +240,7 @@ static void every_phase_answers_an_operator(void) {
             const bool is_idle = is_halted(p) || p == JOB_PHASE_PAUSED || p == JOB_PHASE_ENDED;
             CHECK_EQ(job_decide(&f, JOB_EVENT_PAUSE).action,
                      is_idle ? JOB_DO_NOTHING : JOB_DO_PAUSE);
-            CHECK_EQ(job_decide(&f, JOB_EVENT_RESUME).action,
-                     cause == JOB_STOP_NO_EVIDENCE ? JOB_DO_WAIVE_EVIDENCE : resumes[p]);
+            CHECK_EQ(job_decide(&f, JOB_EVENT_RESUME).action, resumes[p]);
             CHECK_EQ(job_decide(&f, JOB_EVENT_CANCEL).action,
                      p == JOB_PHASE_ENDED ? JOB_DO_NOTHING : JOB_DO_CANCEL);
         }
@@ -255,6 +275,7 @@ static void the_reasons_that_releases_stored_keep_their_causes(void) {
 int main(void) {
     RUN(every_step_keeps_the_invariants);
     RUN(a_sample_is_decided_once_all_its_endings_agree);
+    RUN(a_sample_passes_only_if_enough_of_it_is_proven);
     RUN(every_phase_answers_an_operator);
     RUN(the_reasons_that_releases_stored_keep_their_causes);
     return check_done();

@@ -189,7 +189,8 @@ static int redrive_ids(struct cli *cli, char **args) {
                                           .reason = bulk.reason,
                                           .is_forced = given.force,
                                           .clears_deaths = given.clear_deaths,
-                                          .is_dry_run = bulk.is_dry_run};
+                                          .is_dry_run = bulk.is_dry_run,
+                                          .is_not_waiting = bulk.is_not_waiting};
     return replay_ids(cli, args, &replay);
 }
 

@@ -15,7 +15,7 @@
 static struct replay_options given;
 
 static struct buf checked = {.max = SIZE_MAX}; /* the hashes of the destinations that were shown */
-static bool is_fully_checked;
+static bool is_fully_checked, is_refused;
 static struct buf unconfirmed = {.max = SIZE_MAX};
 
 static void write_body(struct remote *r, bool is_dry_run) {
@@ -71,6 +71,7 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
         return;
     /* Only the letters of a source or a dead-letter queue have several destinations. */
     is_fully_checked = is_own && json_get(r->reply, "topics") == NULL;
+    is_refused |= send_check_predicts_refusal(r->reply, given.is_forced);
     buf_add(&checked, &hash, sizeof hash);
     send_check_show(r->cli, r->reply);
 }
@@ -95,12 +96,14 @@ static int run_replay(struct cli *cli, char **args) {
         verb.columns = check_columns;
         verb.column_count = sizeof check_columns / sizeof *check_columns;
     }
-    if ((is_check_table || !given.is_dry_run) && !cli->quiet)
+    if ((is_check_table || !given.is_dry_run) && (!cli->quiet || given.is_not_waiting))
         verb.before = check_destination;
     const int code = verb_run(&verb, cli, args);
-    const int sent = code == CLI_UNREACHABLE
-                         ? code
-                         : confirmations_await(cli->remote, args[0], buf_span(&unconfirmed));
+    int sent = CLI_DONE;
+    if (given.is_not_waiting && is_refused && !given.is_dry_run)
+        sent = send_check_report_refusal(cli, args[0]);
+    else if (!given.is_not_waiting && code != CLI_UNREACHABLE)
+        sent = confirmations_await(cli->remote, args[0], buf_span(&unconfirmed));
     buf_release(&checked);
     buf_release(&unconfirmed);
     return code == CLI_DONE ? sent : code;

@@ -6,6 +6,7 @@
 struct replay_options {
     const char *topic, *reason;
     bool is_forced, clears_deaths, is_dry_run;
+    bool is_not_waiting; /* for the confirmation of another broker */
 };
 
 /* `args` is the queue, followed by ids. Returns the exit code. */

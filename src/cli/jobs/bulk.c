@@ -377,7 +377,7 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     if (has_ambiguous && is_empty)
         return CLI_NOT_FOUND;
     b->planned = job_number(r->reply, "selected");
-    b->is_refused = send_check_predicts_refusal(r->reply);
+    b->is_refused = send_check_predicts_refusal(r->reply, member_is_true(r->reply, "force"));
     b->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     b->ages_from_ms = reply_number(r->reply, "ages_from_ms", OPTION_NOT_GIVEN);
     code = check_count(b, cli, r->reply);

@@ -1,5 +1,6 @@
 #include "cli/jobs/bulk_queues.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "cli/ask.h"
@@ -163,7 +164,7 @@ static bool has_letters_to_send(const struct part *part) {
 static int check_plans(const struct run *run, bool is_dry_run) {
     int code = CLI_DONE;
     for (const struct part *p = run->parts; p < run->parts + run->part_count; p++) {
-        const int own = p->plan != NULL ? plan_skip_code(p->plan, is_dry_run) : CLI_CONFLICT;
+        const int own = p->plan != NULL ? plan_skip_code(p->plan, is_dry_run) : CLI_DONE;
         if (own < 0)
             return -1;
         if (own != CLI_DONE && code != CLI_PARTLY)
@@ -268,7 +269,8 @@ static int report_all(struct run *run, const struct bulk *b, int code) {
             if (job_exit_code(part->job) != CLI_DONE)
                 code = CLI_PARTLY;
         }
-        if (b->is_not_waiting && send_check_predicts_refusal(part->plan))
+        if (b->is_not_waiting &&
+            send_check_predicts_refusal(part->plan, member_is_true(part->plan, "force")))
             code = send_check_report_refusal(run->cli, part->queue);
         if (run->cli->format == FORMAT_TABLE)
             job_print_counts(part->job);

@@ -49,14 +49,12 @@ const struct json *send_check_find(const struct json *check, const char *flag) {
     return NULL;
 }
 
-bool send_check_predicts_refusal(const struct json *plan) {
-    return send_check_find(plan, "missing") != NULL ||
-           (send_check_find(plan, "compacted") != NULL && !member_is_true(plan, "force"));
+bool send_check_predicts_refusal(const struct json *check, bool is_forced) {
+    return send_check_find(check, "missing") != NULL ||
+           (!is_forced && send_check_find(check, "compacted") != NULL);
 }
 
 int send_check_report_refusal(const struct cli *cli, const char *queue) {
-    cli_error(cli,
-              "%s: the job has started, but a destination will refuse its letters; they stay dead",
-              queue);
+    cli_error(cli, "%s: a destination will refuse its letters, so they stay dead", queue);
     return CLI_PARTLY;
 }

@@ -9,9 +9,9 @@ void send_check_add_topics(const struct json *check, struct buf *out);
 void send_check_show(const struct cli *cli, const struct json *check);
 /* The first warning that has this flag, or NULL. */
 const struct json *send_check_find(const struct json *check, const char *flag);
-/* True if a destination of the plan is missing, or needs the --force that the plan lacks. */
-bool send_check_predicts_refusal(const struct json *plan);
-/* Says so for a job that nobody waits for, and returns the exit code. */
+/* True if a destination is missing, or needs --force. */
+bool send_check_predicts_refusal(const struct json *check, bool is_forced);
+/* Says so for a send that nobody waits for, and returns the exit code. */
 int send_check_report_refusal(const struct cli *cli, const char *queue);
 
 #define OPTION_TOPIC(to)                                                                           \

@@ -1,6 +1,7 @@
 #include "sources/rabbitmq/destination.h"
 
 #include "model/metadata/envelope.h"
+#include "sources/dialects.h"
 #include "sources/rabbitmq/statistics.h"
 #include "sources/rabbitmq/waits.h"
 
@@ -10,6 +11,13 @@
 #define TEXT(span) (int)(span).n, (span).p
 
 enum { GROUP_MAX = 64, EXAMPLES_MAX = 32 };
+
+/* These workers fetch with basic.get, so RabbitMQ does not count them as consumers. */
+static bool has_polling_framework(const struct source_config *config,
+                                  const struct source_record *r) {
+    const struct span name = span_str(source_dialect_framework(config, r));
+    return span_equal_str(name, "symfony") || span_equal_str(name, "laravel");
+}
 
 static void check_acknowledgements(const struct rabbit_client *c, struct source_destination *d) {
     struct rabbit_figures f;
@@ -27,7 +35,7 @@ static void check_acknowledgements(const struct rabbit_client *c, struct source_
 static void check_consumers(const struct rabbit_topology *t, struct source_destination *d,
                             const struct rabbit_request *queue) {
     if (queue->messages < 0 || queue->consumers > 0 ||
-        (d->example_count > 0 && rabbit_has_polling_framework(t->config, d->examples)))
+        (d->example_count > 0 && has_polling_framework(t->config, d->examples)))
         return;
     const struct span next = rabbit_queue_after_wait(t, d);
     if (next.n == 0)
@@ -48,13 +56,13 @@ static void check_length(const struct rabbit_settings *s, struct source_destinat
     const uint64_t parts = d->is_return ? 1 : 2;
     const bool is_by_count = s->max_length >= 0 && count > (uint64_t)s->max_length / parts;
     if (is_by_count || (s->max_bytes >= 0 && bytes > (uint64_t)s->max_bytes / parts))
-        source_destination_report(
-            d, d->is_return ? FINDING_WARNING : FINDING_NOTE,
-            "The queue %.*s holds %" PRId64 " messages, and has a limit of %" PRId64 " %s. %s",
-            TEXT(d->topic), queue->messages, is_by_count ? s->max_length : s->max_bytes,
-            is_by_count ? "messages" : "bytes",
-            d->is_return ? "The letters that do not fit stay in Nixie."
-                         : "Letters are sent only while it is less than half full.");
+        source_destination_report(d, d->is_return ? FINDING_WARNING : FINDING_NOTE,
+                                  "The queue %.*s has a %s of %" PRId64 ". %s", TEXT(d->topic),
+                                  is_by_count ? "max-length" : "max-length-bytes",
+                                  is_by_count ? s->max_length : s->max_bytes,
+                                  d->is_return
+                                      ? "The letters that do not fit stay in Nixie."
+                                      : "Letters are sent only while it is less than half full.");
 }
 
 static void check_expiry(const struct rabbit_settings *s, struct source_destination *d,

@@ -57,19 +57,19 @@ bool rabbit_load_read(struct rabbit_client *c, const struct source_delivery *fir
     if (!rabbit_requests_run(c, &queue, 1))
         return false;
     load->messages = queue.messages;
-    load->lacks_consumer = queue.messages >= 0 && queue.consumers == 0 &&
-                           !rabbit_has_polling_framework(c->context->config, &first->record);
+    load->lacks_consumer = false;
+    const bool has_no_subscriber = queue.messages >= 0 && queue.consumers == 0;
     const bool is_refused = rabbit_count_is_refused(&queue);
     const int64_t now = clock_awake_ms();
     struct rabbit_figures f;
-    if (!is_refused && !load->lacks_consumer && now - load->statistics_at < FIGURES_VALID_MS)
+    if (!is_refused && !has_no_subscriber && now - load->statistics_at < FIGURES_VALID_MS)
         return true;
     load->statistics_at = now;
     if (!rabbit_figures_read(c, first->topic, &f))
         return true;
     load->settled = f.acknowledgements + f.auto_acknowledgements;
     load->message_bytes = f.message_bytes;
-    load->lacks_consumer &= !f.is_polled;
+    load->lacks_consumer = has_no_subscriber && !f.is_polled;
     load->lag_ms = is_refused ? RABBIT_STATISTICS_DELAY_MS : 0;
     if (is_refused)
         load->messages = f.ready;

@@ -1,7 +1,5 @@
 #include "sources/rabbitmq/waits.h"
 
-#include "sources/dialects.h"
-
 #include <sys/param.h>
 
 bool rabbit_was_dead_lettered(const struct source_record *r) {
@@ -68,12 +66,6 @@ struct span rabbit_queue_after_wait(const struct rabbit_topology *t,
         return (struct span){0};
     const struct span next = rabbit_topology_trace(t, hop.queue, hop.key).next.queue;
     return source_names_match(t->config->dead, next) ? span_of(NULL, 0) : next;
-}
-
-bool rabbit_has_polling_framework(const struct source_config *config,
-                                  const struct source_record *r) {
-    const struct span name = span_str(source_dialect_framework(config, r));
-    return span_equal_str(name, "symfony") || span_equal_str(name, "laravel");
 }
 
 int64_t rabbit_shortest_ttl_ms(int64_t queue_ttl_ms, const struct source_destination *d) {

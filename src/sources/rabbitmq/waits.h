@@ -26,6 +26,3 @@ struct span rabbit_queue_after_wait(const struct rabbit_topology *t,
 /* Sets that queue if it has consumers and the destination has none; otherwise an empty span. False if the connection has failed. */
 bool rabbit_find_work_queue(struct rabbit_client *c, const struct rabbit_topology *t,
                             const struct source_destination *d, struct span *ret);
-/* These workers fetch with basic.get, so RabbitMQ does not count them as consumers. */
-bool rabbit_has_polling_framework(const struct source_config *config,
-                                  const struct source_record *r);

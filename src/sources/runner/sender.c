@@ -45,6 +45,13 @@ static bool disconnect(struct source_session *session) {
     return true;
 }
 
+/* A failure then returns at once. Retries of unknown length would leave every letter without proof. */
+static bool keeps_retry_counts(const struct send_worker *w) {
+    return w->round.is_sample ||
+           (w->round.awaits_proof &&
+            source_observe_ms(w->session.definition, w->round.observe_ms) == 0);
+}
+
 /* Moves the deliveries that go to the broker to the front, and returns their number. */
 static size_t prepare(struct send_worker *w) {
     const struct source_config *config = &w->session.definition->config;
@@ -65,8 +72,8 @@ static size_t prepare(struct send_worker *w) {
         d->is_forced = letter->is_forced;
         d->is_return = w->round.is_return || source_origin_returns_to(&d->record.origin, d->topic);
         if (!d->is_return)
-            memory[i].refusal = source_dialect_prepare(
-                config, &d->record, w->round.keeps_retry_counts, &memory[i].prepared);
+            memory[i].refusal = source_dialect_prepare(config, &d->record, keeps_retry_counts(w),
+                                                       &memory[i].prepared);
         if (memory[i].refusal != NULL)
             continue;
         if (count++ < i)

@@ -39,6 +39,15 @@ def test_a_small_job_resets_counts_only_after_a_sample(nixie, broker, dialect):
     assert all(body in used for body in sent[:10]) and all(body in new for body in sent[10:])
 
 
+@pytest.mark.parametrize("members, retries", [({"sample": 0}, {"retries": 2}), ({"sample": 0, "without_evidence": True}, {})], ids=str)
+def test_without_a_declared_time_every_letter_that_needs_proof_keeps_its_count(nixie, broker, members, retries):
+    collect(nixie, broker, [BODIES["dramatiq"](n, 2) for n in range(3)])
+    nixie.add(observe_seconds=None, options={"default-topic": broker.work})
+    assert "unverified" not in str(redrive(nixie, dry_run=True, **members)["warnings"])
+    redrive(nixie, **members)
+    assert [body["options"] for body in consume(broker, 3)] == [retries] * 3
+
+
 @pytest.mark.parametrize("count, restarts", [(1, False), (2, False), (30, False), (30, True), (101, False)])
 def test_a_broken_worker_fails_the_first_letters(nixie, broker, count, restarts):
     collect(nixie, broker, [BODIES["dramatiq"](n, 2) for n in range(count)])

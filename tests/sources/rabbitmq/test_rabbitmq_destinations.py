@@ -45,7 +45,8 @@ def test_a_key_that_names_another_queue_is_kept_with_an_exchange(nixie, broker, 
     broker.permit_exchanges()
     first, = nixie.collect(1)
     consumer = add_idle_consumer(broker, audit)
-    assert warnings(nixie) == ""
+    assert warnings(nixie) == (f'The consumers of the queue {audit} will see the exchange "nixie.redrive.{audit}" instead of "amq.direct", '
+                               "so that no other queue receives the letters.")
     consumer.close()
     nixie.redrive()
     broker.fail(1, audit)
@@ -55,7 +56,17 @@ def test_a_key_that_names_another_queue_is_kept_with_an_exchange(nixie, broker, 
     broker.delete(audit)  # which deletes the exchange too
     broker.declare(audit)
     nixie.redrive()
-    assert broker.receive(audit, 1)[0][0].routing_key == broker.work
+    method = broker.receive(audit, 1)[0][0]
+    assert (method.exchange, method.routing_key) == (f"nixie.redrive.{audit}", broker.work)
+
+
+def test_the_plan_says_that_another_users_id_is_removed(nixie, broker):
+    broker.put(broker.work, ["a"], user_id="guest")
+    broker.fail(1)
+    nixie.collect(1)
+    assert "will see no user_id" in warnings(nixie) and "exchange" not in warnings(nixie)
+    nixie.redrive()
+    assert broker.receive(broker.work, 1)[0][1].user_id is None
 
 
 @pytest.mark.parametrize("has_management", [True, False])
@@ -68,7 +79,7 @@ def test_a_changed_key_is_reported_and_leaves_the_letters_unverified(nixie, brok
     add_idle_consumer(broker, audit)
     assert f'routing key "{broker.work}" changes' in warnings(nixie) and "not come back" in warnings(nixie)
     job = job_after_sample(nixie)
-    assert (job["state"], job["unverified"]) == ("done", 2)
+    assert (job["state"], job["unverified"], job["remaining"]) == ("stopped", 1, 1)
 
 
 @pytest.mark.parametrize("means", ["exchange", "management", "declarations"])
@@ -129,8 +140,8 @@ def test_the_check_names_what_is_wrong_with_a_queue(nixie, broker):
     nixie.collect(1, observe_seconds=5)
     full = broker.declare(broker.work + "-full", broker.dlq, max_length=1)
     broker.put(full, ["waiting"])
-    assert "holds 1 of at most 1 messages, and drops the oldest" in warnings(nixie, topic=full)
-    assert "limit of 0 bytes" in warnings(nixie, topic=broker.declare(broker.work + "-small", broker.dlq, max_length_bytes=0))
+    assert "max-length of 1. Letters are sent only while it is less than half full" in warnings(nixie, topic=full)
+    assert "max-length-bytes of 0" in warnings(nixie, topic=broker.declare(broker.work + "-small", broker.dlq, max_length_bytes=0))
     assert "no dead-letter route" in warnings(nixie, topic=broker.declare(broker.work + "-plain"))
     assert "no dead-letter route" in warnings(nixie, topic=broker.declare(broker.work + "-astray", broker.work + "-plain"))
     wait = broker.declare(broker.work + "-wait", broker.work, message_ttl=60000)
@@ -160,19 +171,18 @@ def test_a_sample_that_nobody_takes_does_not_pass(nixie, broker, has_consumer, r
     assert "unverified" not in (job := nixie.call("GET", path))["waiting_for"] and (job["state"], job["remaining"]) == ("sampling", 1)
 
 
-@pytest.mark.parametrize("message_ttl, state", [(None, "done"), (600000, "stopped")])
-def test_a_polling_consumer_gives_evidence_unless_messages_may_expire(nixie, broker, message_ttl, state):
-    queue = broker.declare(broker.work + "-polled", broker.dlq, **({"message_ttl": message_ttl} if message_ttl else {}))
-    broker.put(queue, ["a", "b"], timestamp=1700000000)
-    broker.fail(2, queue)
-    assert nixie.collect(2, observe_seconds=3)[0]["source"]["timestamp_ms"] == 1700000000000
-    path = f"/redrives/{nixie.redrive(sample=1)['id']}"
-
-    def poll():
-        broker.channel.basic_get(queue, auto_ack=True)
-        return nixie.call("GET", path)["state"] in ("stopped", "done")
-    eventually(poll)
-    assert nixie.call("GET", path)["state"] == state
+@pytest.mark.parametrize("has_management", [True, False])
+def test_an_empty_queue_without_statistics_holds_the_sample(nixie, broker, has_management):
+    if not has_management:
+        del broker.options["management-url"]
+    broker.put(broker.work, ["a", "b"], timestamp=1700000000)
+    broker.fail(2)
+    assert nixie.collect(2, observe_seconds=1)[0]["source"]["timestamp_ms"] == 1700000000000
+    assert ("management-url" in warnings(nixie)) != has_management
+    add_idle_consumer(broker, broker.work)
+    job = job_after_sample(nixie)
+    assert (job["state"], job["unverified"], job["remaining"]) == ("stopped", 1, 1)
+    assert ("gives no statistics" if has_management else "option management-url") in job["stop_reason"]
 
 
 def test_a_returned_letter_is_unchanged(nixie, broker):

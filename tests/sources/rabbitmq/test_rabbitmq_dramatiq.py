@@ -2,6 +2,8 @@
 import pathlib
 import subprocess
 
+import pytest
+
 from lib.observe import eventually
 from lib.python_hooks import packages
 from lib.scenario import Scenario
@@ -10,6 +12,11 @@ from lib.storage import server_env
 
 APP = pathlib.Path(__file__).resolve().parent / "apps/dramatiq_tasks.py"
 COUNT, SAMPLE = 30, 10
+
+
+@pytest.fixture
+def rabbitmq(rabbitmq_with_statistics):
+    return rabbitmq_with_statistics
 
 
 def test_a_small_redrive_fails_before_the_fix_and_succeeds_after_it(nixie, broker, tmp_path):
@@ -25,7 +32,7 @@ def test_a_small_redrive_fails_before_the_fix_and_succeeds_after_it(nixie, broke
     with subprocess.Popen(command, cwd=tmp_path, env=environment({"PYTHONPATH": packages("libraries/python/tasks")})) as worker:
         try:
             eventually(lambda: scenario.entries("failed"), 120)
-            nixie.collect(COUNT, dead=[queue + ".XQ"], observe_seconds=5)
+            nixie.collect(COUNT, dead=[queue + ".XQ"], observe_seconds=None)
             assert redrive() != 0
             scenario.wait("the sample is dead again", lambda: scenario.job()["died_again"] == SAMPLE)
             assert (scenario.job()["state"], len(scenario.letters())) == ("stopped", COUNT)

@@ -15,6 +15,11 @@ PYTHON = "/usr/bin/python3"
 
 
 @pytest.fixture
+def rabbitmq(rabbitmq_with_statistics):
+    return rabbitmq_with_statistics
+
+
+@pytest.fixture
 def queue(broker):
     name = broker.work + "-app"
     broker.queues += [name, name + ".dlq", name + ".wait"]
@@ -38,7 +43,7 @@ def scenario(nixie, broker, queue, tmp_path):
             (tmp_path / "fixed").touch()
             nixie.add(dead=[queue + ".dlq"], observe_seconds=3)
 
-        letters = run_scenario(nixie, produce, fix, tmp_path / "ledger")
+        letters = run_scenario(nixie, produce, fix, tmp_path / "ledger", has_proof="management-url" in broker.options)
         summary, = {(letter["source"]["topic"], letter["last_error"]) for letter in letters}
         return summary
 
@@ -71,8 +76,7 @@ def test_celery(scenario, broker, queue, has_exchange):
     assert scenario(PYTHON, APPS / "celery_tasks.py")[0] == queue
 
 
-def test_symfony_messenger(scenario, broker, queue):
-    del broker.options["management-url"]
+def test_symfony_messenger(scenario, queue):
     assert scenario("php", APPS / "symfony.php") == (queue, "no stock")
 
 

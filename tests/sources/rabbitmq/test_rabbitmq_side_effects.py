@@ -1,16 +1,15 @@
 """A redrive, a return or a copy must not put messages into other queues, or lose them silently."""
 import time
 
-import pytest
-
 from lib.collector import numbered
 from lib.observe import eventually
 
 
 def test_a_queue_that_dead_letters_its_overflow_gets_one_attempt(nixie, broker):
+    """Large live messages fill it, which only the statistics would show."""
     overflow = broker.declare(broker.work + "-overflow")
-    full = broker.declare(broker.work + "-full", overflow, max_length=1, overflow="reject-publish-dlx")
-    broker.put(full, ["waiting"])
+    full = broker.declare(broker.work + "-full", overflow, max_length_bytes=1000, overflow="reject-publish-dlx")
+    broker.put(full, ["x" * 1000])
     broker.put(broker.dlq, numbered(3))
     nixie.collect(3)
     nixie.redrive(topic=full)
@@ -63,39 +62,3 @@ def test_a_copy_loses_the_bindings_that_its_queue_has_lost(nixie, broker):
     broker.channel.queue_unbind(broker.dlq, "amq.headers", "", {"queue": broker.work, "n": 1})
     nixie.server.restart()
     eventually(lambda: bindings() == [2], 120)
-
-
-def test_a_return_warns_of_the_limits_that_delete_letters(nixie, broker):
-    broker.dlq = broker.declare(broker.work + "-limited", message_ttl=3600000, max_length=1)
-    broker.put(broker.dlq, ["a"])
-    nixie.collect(1)
-    broker.put(broker.dlq, ["b"])
-    nixie.wait(collected=2)
-    plan = str(nixie.call("POST", "/sources/orders/return", {"all": True, "dry_run": True}))
-    assert "time to live of 3600000 ms, after which RabbitMQ deletes" in plan and "dropped messages are lost" in plan
-
-
-def test_a_redrive_warns_that_live_messages_can_expire(nixie, broker):
-    expiring = broker.declare(broker.work + "-expiring", message_ttl=10000)
-    broker.channel.basic_consume(expiring, lambda *_: None)
-    broker.put(broker.dlq, ["a"])
-    nixie.collect(1)
-    plan = str(nixie.call("POST", "/redrives", {"queue": "orders", "all": True, "topic": expiring, "dry_run": True}))
-    assert "time to live of 10000 ms, so live messages can expire" in plan
-
-
-@pytest.mark.parametrize("limit", [{"max_length": 8}, {"max_length_bytes": 80}], ids=str)
-def test_a_redrive_leaves_half_of_a_limited_queue_to_live_messages(nixie, broker, limit):
-    limited = broker.declare(broker.work + "-limited", overflow="reject-publish", **limit)
-    broker.put(broker.dlq, [f"{number:010}" for number in range(40)])
-    nixie.collect(40, observe_seconds=1)
-    path = f"/redrives/{nixie.redrive(topic=limited, sample=2)['id']}"
-    batches = []
-
-    def work():
-        """Takes all messages, but only once the job has stopped sending."""
-        time.sleep(0.3)
-        batches.append(len(broker.take(limited, broker.depth(limited))))
-        return nixie.call("GET", path)["state"] in ("done", "stopped")
-    eventually(work, 180)
-    assert (sum(batches), max(batches)) == (40, 4)

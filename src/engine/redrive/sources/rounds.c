@@ -225,7 +225,8 @@ static bool begin_lane(struct selection *sel, struct send_lane *lane) {
     round->job = lane->job;
     round->is_return = sel->job && sel->job->image.is_return;
     const struct record_job *job = sel->job ? &sel->job->image : NULL;
-    round->keeps_retry_counts = job && job_is_sampling(job);
+    round->is_sample = job && job_is_sampling(job);
+    round->awaits_proof = job && !job->without_evidence;
     round->death_ms = job && (job->sample == 0 || !job->sample_passed)
                           ? death_times_estimate_ms(&sel->job->sending.death_times)
                           : -1;
