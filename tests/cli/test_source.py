@@ -58,10 +58,11 @@ def test_the_commands_show_the_check_before_they_send(nixie):
     check, = nixie.cli.ok("replay", "orders", ids[0], "--dry-run")
     assert nixie.cli.ok("edit", "orders", ids[0], "--set", "payload.n=1", "--dry-run") == [check]
     assert nixie.status()["unsent"] == 0
-    for command in (["replay", "orders", *ids[:2]], ["edit", "orders", ids[2], "--set", "payload.n=1", "--yes"],
+    for command in (["replay", "orders", *ids[:2], "--timeout", "2"],
+                    ["edit", "orders", ids[2], "--set", "payload.n=1", "--yes", "--timeout", "2"],
                     ["redrive", "orders", f"id:{ids[3]}", "--yes", "--no-wait"]):
         done = nixie.cli.run(*command)
-        assert done.returncode == 0, done.stderr
+        assert (done.returncode, "not sent yet" in done.stderr) == ((0, False) if "--no-wait" in command else (3, True)), done.stderr
         assert done.stderr.count(f"  topic    {nixie.broker.work}: 1 letter\n") == 1
         assert done.stderr.count("warning: the source orders is paused") == 1
     nixie.wait(unsent=4)
@@ -80,7 +81,10 @@ def test_a_refusal_fails_the_command_and_gives_the_reason(nixie):
     assert done.returncode == 3 and reason
     assert "1 refused" in done.stdout and f"The latest refusal: {reason}" in done.stdout
     assert any(line.startswith("refusal.error") for line in nixie.cli.table("show", "orders", str(id)))
-    nixie.cli.ok("redrive", "orders", "--all", "--yes")
+    assert f"not sent, and still a dead letter: {reason}" in nixie.cli.fails(3, "redrive", "orders", str(id), "--topic", "missing", "-q")
+    assert "will refuse its letters" in nixie.cli.run("redrive", "orders", "--all", "--topic", "missing", "--yes", "--no-wait").stderr
+    nixie.job({"id": 2})
+    nixie.cli.ok("redrive", "orders", "--all", "--yes", "--without-evidence")
     nixie.cli.ok("source", "recall", "orders", str(id))
     assert "refusal" not in nixie.message(id)
 
@@ -100,15 +104,19 @@ def test_a_sample_without_evidence_stops_and_says_what_to_do(nixie):
     assert nixie.broker.depth(blind) == 4
 
 
-def test_a_way_back_that_seems_to_be_missing_only_warns(nixie):
+def test_a_way_back_that_seems_to_be_missing_leaves_the_letters_unverified(nixie):
     nixie.fill(4)
     plain = nixie.broker.declare(nixie.broker.work + "-plain")
     started = nixie.cli.run("redrive", "orders", "--all", "--sample", "1", "--adaptive", "--topic", plain, "--observe", "2s", "--yes",
                             "--no-wait")
     assert "has no redrive policy" in started.stderr and "will stop" not in started.stderr, started
-    for _ in range(4):
+    nixie.broker.consume(plain, 1)
+    held = nixie.cli.run("jobs", "1", "--watch", "-o", "table")
+    assert held.returncode == 3 and "has no redrive policy" in held.stdout and "nixie jobs 1 --resume" in held.stderr
+    nixie.cli.ok("jobs", "1", "--resume")
+    for _ in range(3):
         nixie.broker.consume(plain, 1)
-    assert nixie.cli.run("jobs", "1", "--watch").returncode == 0
+    assert nixie.cli.table("jobs", "1", "--watch", code=3)[-1].startswith(f"No proof for 4 letters: The queue {plain} has no redrive policy")
     job, = nixie.cli.ok("jobs")
     assert (job["state"], job["unverified"], job["observe_seconds"]) == ("done", 4, 2)
 
@@ -162,7 +170,7 @@ def test_an_export_of_sent_letters_reports_a_damaged_one(nixie):
 def test_sent_letters_are_exported_and_recalled(nixie, cli, tmp_path):
     ids = nixie.fill(3)
     originals = nixie.letters()
-    job, = nixie.cli.ok("redrive", "orders", "--all", "--yes")
+    job, = nixie.cli.ok("redrive", "orders", "--all", "--yes", "--without-evidence")
     assert any(line.startswith("kept_until") for line in nixie.cli.table("show", "orders", str(ids[0])))
     nixie.cli.ok("export", "orders", "--sent", "--to", tmp_path / "sent.ndjson")
     cli.ok("import", "--yes", "--queue", cli.queue, tmp_path / "sent.ndjson")
@@ -203,8 +211,8 @@ def test_a_sent_letter_is_shown_whole_and_needs_force(nixie):
     nixie.broker.put(nixie.broker.dlq, ["{}"], MessageAttributes={name: {"DataType": "String", "StringValue": "p"}})
     id = str(nixie.collect(1, observe_seconds=3600)[0]["id"])
     assert any(line.startswith(f"headers.{name} ") for line in nixie.cli.table("show", "orders", id))
-    assert "may still refuse" in nixie.cli.run("replay", "orders", id, "--topic", nixie.broker.work).stderr
-    nixie.wait(sent=1)
+    nixie.cli.ok("replay", "orders", id, "--topic", nixie.broker.work)
+    assert nixie.status()["sent"] == 1
     edit = ["edit", "orders", id, "--set", "payload.a=1", "--topic", nixie.broker.work, "--yes"]
     assert "use force" in nixie.cli.fails(5, "replay", "orders", id) and "use --force" in nixie.cli.fails(5, *edit)
     assert "remains as a kept copy" in nixie.cli.run(*edit, "--force").stderr

@@ -38,7 +38,7 @@ def check_members(j):
     assert isinstance(j["selecting"], bool) and isinstance(j["force"], bool), j
 
 
-TO_A_BROKER = {"outbound", "not_returned", "unsent", "waiting_for", "refusal", "topic", "return", "without_evidence", "unverified",
+TO_A_BROKER = {"missing_proof", "outbound", "not_returned", "unsent", "waiting_for", "refusal", "topic", "return", "without_evidence", "unverified",
                "suspected_failure", "observe_seconds", "taken", "wait_seconds"}
 PACE = {"window", "estimated_seconds", "estimated_min_seconds"}
 

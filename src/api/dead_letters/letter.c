@@ -149,6 +149,7 @@ static void replay_to_topic(struct call *c, const struct replay_body *b, const s
                                 .act = *act,
                                 .topic = b->topic,
                                 .stop_if_ppm = STOP_NEVER,
+                                .without_evidence = true,
                                 .force = b->force,
                                 .clear_deaths = b->clear_deaths};
     uint32_t number;

@@ -337,7 +337,7 @@ static int send_copy(const struct edit *e, struct remote *r) {
              (long long)reply_number(r->reply, "id", 0),
              e->is_kept ? "as a kept copy" : "a dead letter");
     struct buf unconfirmed = {.max = SIZE_MAX};
-    confirmations_add(&unconfirmed, r->reply);
+    confirmations_add(&unconfirmed, r);
     code = out_one(r->cli, OUT_COLUMNS(columns), r->reply);
     if (code == CLI_DONE)
         code = confirmations_await(r, e->queue, buf_span(&unconfirmed));

@@ -76,8 +76,8 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
     send_check_show(r->cli, r->reply);
 }
 
-static void note_sent(const struct json *message) {
-    confirmations_add(&unconfirmed, message);
+static void note_sent(const struct remote *r) {
+    confirmations_add(&unconfirmed, r);
 }
 
 static const struct column check_columns[] = {

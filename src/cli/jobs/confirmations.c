@@ -2,13 +2,15 @@
 
 #include "base/clock.h"
 #include "base/json_member.h"
+#include "base/number.h"
 #include "cli/jobs/job.h"
 #include "cli/text.h"
 
 #include <inttypes.h>
 #include <poll.h>
-#include <stdio.h>
 #include <sys/param.h>
+
+#define JOB_PATH "/redrives/"
 
 enum { PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 500 };
 
@@ -16,25 +18,53 @@ static bool has_status(const struct json *message, const char *status) {
     return span_equal_str(reply_text(message, "status"), status);
 }
 
-void confirmations_add(struct buf *ids, const struct json *message) {
-    const uint64_t id = job_number(message, "id");
-    if (has_status(message, "sending"))
-        buf_add(ids, &id, sizeof id);
+struct unconfirmed {
+    uint64_t id;
+    uint64_t job; /* that sends it to a topic of the operator's choice, or 0 */
+};
+
+void confirmations_add(struct buf *list, const struct remote *r) {
+    struct unconfirmed letter = {.id = job_number(r->reply, "id")};
+    struct curl_header *location;
+    if (curl_easy_header(r->easy, "Location", 0, CURLH_HEADER, -1, &location) == CURLHE_OK &&
+        span_starts_with(span_str(location->value), JOB_PATH))
+        (void)number_parse(span_str(location->value + strlen(JOB_PATH)), UINT32_MAX, &letter.job);
+    if (letter.job != 0 || has_status(r->reply, "sending"))
+        buf_add(list, &letter, sizeof letter);
 }
 
-/* Returns -1 or the exit code. */
-static int fetch(struct remote *r, const char *queue, uint64_t id, const char *part) {
-    char what[LIMIT_QUEUE_NAME + 32];
-    (void)snprintf(what, sizeof what, "%s %" PRIu64, queue, id);
+/* These return -1 or the exit code. A kept copy or a job may be gone already. */
+
+static int fetch(struct remote *r, const char *queue) {
+    remote_run(r, "GET", 0);
+    return r->status == 404 ? -1 : remote_check(r, queue);
+}
+
+static int fetch_letter(struct remote *r, const char *queue, uint64_t id, const char *part) {
     remote_begin_queue(r, queue);
     buf_printf(&r->path, "/messages/%" PRIu64 "%s", id, part);
-    remote_run(r, "GET", 0);
-    return r->status == 404 ? -1 : remote_check(r, what); /* a kept copy may be gone already */
+    return fetch(r, queue);
+}
+
+/* The reply is then the letter, unless its job has not come to it. */
+static int check_sending(struct remote *r, const char *queue, struct unconfirmed letter,
+                         bool *ret) {
+    if (letter.job != 0) {
+        remote_begin(r);
+        buf_printf(&r->path, JOB_PATH "%" PRIu64, letter.job);
+        const int code = fetch(r, queue);
+        *ret = job_number(r->reply, "remaining") > 0 && !job_is_over(r->reply);
+        if (code >= 0 || *ret)
+            return code;
+    }
+    const int code = fetch_letter(r, queue, letter.id, "");
+    *ret = has_status(r->reply, "sending");
+    return code;
 }
 
 /* The letter is dead again. That is no failure of the send if its consumer was quick to reject it. */
 static int check_withdrawal(struct remote *r, const char *queue, uint64_t id) {
-    const int code = fetch(r, queue, id, "/attempts");
+    const int code = fetch_letter(r, queue, id, "/attempts");
     const struct json *history = code < 0 ? member_array(r->reply, "attempts") : NULL;
     const struct json *last =
         json_count(history) > 0 ? json_at(history, json_count(history) - 1) : NULL;
@@ -48,38 +78,34 @@ static int check_withdrawal(struct remote *r, const char *queue, uint64_t id) {
     return CLI_PARTLY;
 }
 
-/* Returns -1 with the message in the reply, or the exit code. */
-static int await_change(struct remote *r, const char *queue, uint64_t id) {
+static int await_sending(struct remote *r, const char *queue, struct unconfirmed letter) {
     const int64_t deadline = clock_awake_ms() + 1000 * r->cli->timeout_s;
-    int code;
-    for (int pause_ms = PAUSE_MIN_MS;
-         (code = fetch(r, queue, id, "")) < 0 && has_status(r->reply, "sending") &&
-         clock_awake_ms() < deadline;
-         pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS))
+    for (int pause_ms = PAUSE_MIN_MS; clock_awake_ms() < deadline;
+         pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS)) {
+        bool is_sending;
+        const int code = check_sending(r, queue, letter, &is_sending);
+        if (code >= 0 || !is_sending)
+            return code;
         (void)poll(NULL, 0, pause_ms);
-    return code;
+    }
+    cli_error(r->cli,
+              "%s %" PRIu64
+              ": not sent yet, because its destination has no room, or its source is paused or "
+              "disconnected; Nixie keeps trying, also for the later letters",
+              queue, letter.id);
+    return CLI_PARTLY;
 }
 
-int confirmations_await(struct remote *r, const char *queue, struct span ids) {
+int confirmations_await(struct remote *r, const char *queue, struct span list) {
     int result = CLI_DONE;
-    for (size_t at = 0; at < ids.n; at += sizeof(uint64_t)) {
-        uint64_t id;
-        memcpy(&id, ids.p + at, sizeof id);
-        int code = await_change(r, queue, id);
-        if (code < 0 && has_status(r->reply, "sending")) {
-            cli_error(
-                r->cli,
-                "%s %" PRIu64
-                ": not sent yet, because its destination has no room, or its source is paused or "
-                "disconnected; Nixie keeps trying, also for the later letters",
-                queue, id);
-            return CLI_PARTLY;
-        }
-        if (code < 0 && has_status(r->reply, "dead"))
-            code = check_withdrawal(r, queue, id);
-        if (code >= 0 && code != CLI_PARTLY)
+    for (size_t at = 0; at < list.n; at += sizeof(struct unconfirmed)) {
+        struct unconfirmed letter;
+        memcpy(&letter, list.p + at, sizeof letter);
+        int code = await_sending(r, queue, letter);
+        if (code >= 0)
             return code;
-        result = code >= 0 ? code : result;
+        if (has_status(r->reply, "dead") && (code = check_withdrawal(r, queue, letter.id)) >= 0)
+            result = code;
     }
     return result;
 }

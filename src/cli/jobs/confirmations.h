@@ -3,8 +3,8 @@
 
 #include "cli/remote.h"
 
-/* Appends the id of the message, as a uint64_t, if its broker has yet to confirm it. */
-void confirmations_add(struct buf *ids, const struct json *message);
+/* Appends the message in the reply to the list, if its broker has yet to confirm it. */
+void confirmations_add(struct buf *list, const struct remote *r);
 /* Returns CLI_DONE if all were sent. Otherwise it says why, and returns the exit code. It gives up when no letter has been
  * sent for the command's timeout. */
-int confirmations_await(struct remote *r, const char *queue, struct span ids);
+int confirmations_await(struct remote *r, const char *queue, struct span list);

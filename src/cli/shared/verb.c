@@ -27,7 +27,7 @@ bool verb_do(struct verb *v, struct remote *r, const struct input_id *id) {
     (void)snprintf(what, sizeof what, "%s %llu", v->queue, (unsigned long long)id->id);
     int code = remote_call(r, v->method, what);
     if (code < 0 && v->after)
-        v->after(r->reply);
+        v->after(r);
     if (code < 0)
         out_item(&v->out, r->reply);
     else if (v->failure < 0)

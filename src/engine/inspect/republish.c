@@ -272,16 +272,20 @@ struct copy_match republish_match(struct engine *e, const struct copy_query *que
     return match;
 }
 
-void republish_note_passed_on(struct engine *e, const struct slot *s, const struct queue *to) {
+void republish_note_passed_on(struct engine *e, const struct slot *s, struct copy_route route,
+                              const struct queue *to) {
     struct job *j = republish_job_of(e, s);
     if (!j)
         return;
     char text[LIMIT_QUEUE_NAME + 200] =
         "their consumer keeps publishing them to their own queue, so a retry cannot be told from a periodic job";
-    if (to)
-        snprintf(text, sizeof text,
-                 "their consumer published them to the queue %.*s" PASSED_ON_ADVICE,
-                 (int)to->name_bytes, (const char *)to->name);
+    if (!route.returns)
+        snprintf(
+            text, sizeof text, "their consumer published them to the queue %.*s%s",
+            (int)to->name_bytes, (const char *)to->name,
+            route.reaches_workers
+                ? " with an error or a retry counter; declare error_queue=true on that queue if it stores failures"
+                : PASSED_ON_ADVICE);
     text_replace(&j->sending.missing_proof, span_str(text));
 }
 

@@ -68,5 +68,6 @@ void republish_note_ack(struct engine *e, const struct slot *s, const struct rec
 
 #define PASSED_ON_ADVICE                                                                           \
     "; declare error_queue=true on that queue if it stores failures, or role=work if it is the next stage"
-/* Tells the job of `s`, if any, where a copy went that it does not follow. `to` is NULL if the copy returns to its queue. */
-void republish_note_passed_on(struct engine *e, const struct slot *s, const struct queue *to);
+/* Tells the job of `s`, if any, where a copy went that it does not follow. */
+void republish_note_passed_on(struct engine *e, const struct slot *s, struct copy_route route,
+                              const struct queue *to);

@@ -211,7 +211,7 @@ static void hand_over(struct succession *n, enum successor_kind kind, const stru
     if (kind != SUCCESSOR_FORWARD)
         (void)route_of(n, s);
     if (kind == SUCCESSOR_PASSED_ON)
-        republish_note_passed_on(e, s, n->route.returns ? NULL : n->copies->queue);
+        republish_note_passed_on(e, s, n->route, n->copies->queue);
     size_t heirs = 0;
     bool has_failed = kind == SUCCESSOR_FAILURE_COPY;
     /* Its only copy takes over as a dead letter, in error_queue_append. */

@@ -101,7 +101,7 @@ def test_the_redrive_of_a_periodic_job_ends(shop, way):
 
 
 def test_only_the_first_round_waits_for_periodic_jobs(shop):
-    shop.redrive(2, sample=1)
+    shop.redrive(2, sample=1, without_evidence=True)
     for _ in range(REPEATS_MAX + 1):
         shop.world.wait(46)
         shop.copy(shop.wait)
@@ -243,7 +243,7 @@ def test_a_copy_that_does_not_return(shop, destination, headers, outcome, breake
 
 
 @pytest.mark.parametrize("is_copy, headers, outcome, state", [
-    (True, {}, "unverified", "running"), (True, {"x-retry-count": 1}, "unverified", "stopped"), (True, ERROR, "unverified", "stopped"),
+    (True, {}, "unverified", "stopped"), (True, {"x-retry-count": 1}, "unverified", "stopped"), (True, ERROR, "unverified", "stopped"),
     (False, ERROR, "succeeded", "running")])
 def test_a_copy_that_reaches_no_queue(shop, is_copy, headers, outcome, state):
     topic = f"/topics/{shop.work.name}-unbound"
@@ -257,10 +257,14 @@ def test_a_copy_that_reaches_no_queue(shop, is_copy, headers, outcome, state):
 
 
 @pytest.mark.parametrize("is_consumed, headers", [(False, {}), (False, {"x-max-retries": 3}), (True, {"x-attempt": 1})])
-def test_letters_that_are_passed_on_do_not_stop_their_job(shop, is_consumed, headers):
+def test_letters_that_are_passed_on_hold_their_sample_but_are_no_failures(shop, is_consumed, headers):
     shop.redrive(3, sample=1)
     reporting = shop.consumed_queue() if is_consumed else shop.world.queue()
-    for _ in range(3):
+    shop.copy(reporting, headers)
+    job = shop.jobs.read(shop.job)
+    assert job["state"] == "stopped" and reporting.name in job["stop_reason"] and reporting.name in job["missing_proof"]
+    shop.jobs.change(shop.job, state="running")
+    for _ in range(2):
         shop.copy(reporting, headers)
     assert "suspected_failure" not in shop.jobs.read(shop.job)
     shop.world.restart()
@@ -283,7 +287,7 @@ def test_a_sample_that_is_parked_after_a_failure_stops_its_job(shop, retries, wa
 
 
 def test_a_few_letters_that_needed_a_retry_do_not_stop_a_pipeline(shop):
-    reporting = shop.world.queue()
+    reporting = shop.world.queue(role="work")
     shop.redrive(30, sample=10)
     shop.copy(shop.work, {"x-retry-count": 1})
     for _ in range(30):
@@ -291,7 +295,7 @@ def test_a_few_letters_that_needed_a_retry_do_not_stop_a_pipeline(shop):
         message = shop.work.claim()
         reporting.enqueue(message["payload"], headers=message.get("headers", {}))
         shop.work.succeed(message)
-    assert (shop.outcome(), shop.jobs.is_done(shop.job)) == ({"unverified": 30}, True)
+    assert (shop.outcome(), shop.jobs.is_done(shop.job)) == ({"succeeded": 29, "unverified": 1}, True)
 
 
 def test_an_original_that_fails_after_it_was_passed_on_has_died_again(shop):
