@@ -1,4 +1,4 @@
-#include "base/json.h"
+#include "base/base64.h"
 
 static const char base64_digits[] =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -84,4 +84,20 @@ enum err base64_decode(struct span text, struct buf *out) {
     }
     out->n += text.n / 4 * 3 - padding;
     return OK;
+}
+
+enum err base64_decode_lines(struct span text, struct buf *out) {
+    if (base64_decode(text, out) == OK)
+        return OK;
+    struct buf joined = {.max = SIZE_MAX};
+    size_t i = 0;
+    for (; i < text.n; i++) {
+        if (base64_value(text.p[i]) <= 63 || text.p[i] == '=')
+            buf_add_byte(&joined, text.p[i]);
+        else if (text.p[i] != '\r' && text.p[i] != '\n')
+            break;
+    }
+    const enum err err = i == text.n ? base64_decode(buf_span(&joined), out) : ERR_INVALID;
+    buf_release(&joined);
+    return err;
 }

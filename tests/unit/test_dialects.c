@@ -151,6 +151,11 @@ static const struct sample samples[] = {
          "eyJib2R5IjoiZTMwPSIsImhlYWRlcnMiOnsiaWQiOiIxIiwidGFzayI6ImJpbGwiLCJhcmdzcmVwciI6IigpIiwicmV0cmllcyI6M319",
      .sent_value =
          "eyJib2R5IjoiZTMwPSIsImhlYWRlcnMiOnsiaWQiOiIxIiwidGFzayI6ImJpbGwiLCJhcmdzcmVwciI6IigpIiwicmV0cmllcyI6MH19"},
+    {SQS, .broker_dialect = "sqs", .failure = "sqs|work||-1|bill|",
+     .value =
+         "eyJib2R5IjoiZTMwPSIsImhlYWRlcnMiOnsiaWQiOiIxIiwidGFzayI6ImJp\nbGwiLCJhcmdzcmVwciI6IigpIiwicmV0cmllcyI6M319\n",
+     .sent_value =
+         "eyJib2R5IjoiZTMwPSIsImhlYWRlcnMiOnsiaWQiOiIxIiwidGFzayI6ImJpbGwiLCJhcmdzcmVwciI6IigpIiwicmV0cmllcyI6MH19"},
     {RABBITMQ, .broker_dialect = "x-death",
      .headers =
          "{'rascal':{'originalQueue':'work','encryption':{'iv':'1'},'error':{'message':'slow'},"
@@ -188,6 +193,9 @@ static const struct sample samples[] = {
      .headers = "{'tries':4,'retry-at':1,'delay':2,'own':3}",
      .value = "{'from':'a','error':{'text':'slow'},'data':'aGk='}", .failure = "custom|a||4||slow",
      .sent_headers = "{'own':3}", .sent_value = "hi"},
+    {SQS, .options = "{'body-error':'error','unwrap':'data','unwrap-encoding':'base64'}",
+     .value = "{'error':'slow','data':'aGVs\\r\\nbG8=\\n'}", .failure = "custom|||-1||slow",
+     .sent_value = "hello"},
     {SQS, .options = "{'body-error':'error','unwrap':'data'}", .value = "{'data':'own'}",
      .failure = "|||-1||"},
     {PULSAR, .broker_dialect = "pulsar", .options = "{'header-error':'why','default-topic':'a'}",

@@ -1,3 +1,4 @@
+#include "base/base64.h"
 #include "base/json.h"
 #include "base/json_text.h"
 #include "base/mem.h"
@@ -508,6 +509,23 @@ static void base64_of_another_form_is_refused(void) {
     buf_release(&out);
 }
 
+static void base64_in_lines(void) {
+    static const char *const right[] = {"Zm9vYg==", "Zm9vYg==\n", "Zm9v\r\nYg==\r\n",
+                                        "Zm\n9vYg=\n="};
+    static const char *const wrong[] = {"Zm9v\nYg\n", "Zm9v\n Yg==", "Zg==\nZg==\n", "Zm9v\n?"};
+    struct buf out = {.max = SIZE_MAX};
+    for (size_t i = 0; i < sizeof right / sizeof *right; i++) {
+        buf_clear(&out);
+        CHECK(base64_decode_lines(span_str(right[i]), &out) == OK);
+        CHECK(span_equal_str(buf_span(&out), "foob"));
+    }
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        CHECK(base64_decode_lines(span_str(wrong[i]), &out) == ERR_INVALID);
+        CHECK(span_equal_str(buf_span(&out), "foob"));
+    }
+    buf_release(&out);
+}
+
 static void base64_survives(void) {
     struct rng rng;
     rng_seed(&rng, 3);
@@ -642,6 +660,7 @@ int main(void) {
     RUN(reals_survive);
     RUN(base64_vectors);
     RUN(base64_of_another_form_is_refused);
+    RUN(base64_in_lines);
     RUN(base64_survives);
     return check_done();
 }

@@ -1,6 +1,7 @@
 #include "diagnosis/fingerprint/safe_title.h"
 
 #include "base/ascii.h"
+#include "base/base64.h"
 #include "diagnosis/fingerprint/title.h"
 #include "diagnosis/fingerprint/vocabulary.h"
 #include "model/content/error_mask.h"
@@ -115,7 +116,7 @@ static void overwrite_word(struct span word, struct buf *text) {
 static void overwrite_words_of(struct span payload, struct buf *text) {
     const size_t part_bytes_min = content_is_unreadable(payload) ? 2 : REDACT_BYTES_MIN;
     struct buf bytes = {.max = SIZE_MAX};
-    if (base64_decode(payload, &bytes) != OK)
+    if (base64_decode_lines(payload, &bytes) != OK)
         buf_clear(&bytes);
     for (size_t i = 0; i < payload.n; i++)
         if (payload.p[i] != 0) /* as in UTF-16 */

@@ -1,6 +1,7 @@
 #include "model/content/content.h"
 
 #include "base/ascii.h"
+#include "base/base64.h"
 #include "base/encoding.h"
 #include "base/gzip.h"
 #include "base/json_member.h"
@@ -37,17 +38,7 @@ static bool begins_like_base64(struct span text) {
 }
 
 static bool decode_base64(struct span text, struct buf *out) {
-    if (text.p == NULL || !begins_like_base64(text))
-        return false;
-    if (memchr(text.p, '\n', text.n) == NULL)
-        return base64_decode(text, out) == OK;
-    struct buf joined = {.max = SIZE_MAX};
-    for (size_t i = 0; i < text.n; i++)
-        if (text.p[i] != '\r' && text.p[i] != '\n')
-            buf_add_byte(&joined, text.p[i]);
-    bool is_valid = base64_decode(buf_span(&joined), out) == OK;
-    buf_release(&joined);
-    return is_valid;
+    return text.p != NULL && begins_like_base64(text) && base64_decode_lines(text, out) == OK;
 }
 
 /* Many plain words are valid base64, so the decoded bytes must have a known form. */

@@ -1,5 +1,6 @@
 #include "model/content/mask.h"
 
+#include "base/base64.h"
 #include "base/encoding.h"
 #include "base/mem.h"
 #include "model/content/path.h"
@@ -195,7 +196,7 @@ static void note_doubled(struct redactor *hidden, struct span text, uint8_t quot
 /* Compressed data is left alone: each string could expand to the limit. */
 static void note_embedded(struct redactor *hidden, struct span text) {
     struct buf decoded = {.max = SIZE_MAX};
-    if (text.n > 0 && text.p[0] != '{' && base64_decode(text, &decoded) == OK)
+    if (text.n > 0 && text.p[0] != '{' && base64_decode_lines(text, &decoded) == OK)
         text = buf_span(&decoded);
     if (span_is_utf8(buf_span(&decoded))) /* Avro's bytes are shown as base64 */
         redactor_add(hidden, buf_span(&decoded));

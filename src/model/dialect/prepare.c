@@ -1,4 +1,5 @@
 /* Turns a dead letter back into the message that its framework expects. */
+#include "base/base64.h"
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/json_edit.h"
@@ -244,7 +245,7 @@ static bool unwrap(struct dialect_view *view, struct dialect_message *m) {
         json_dump_exact(inner, &bytes);
     else if (!view->letter.mapping->is_base64)
         buf_add_span(&bytes, json_string(inner));
-    else if (base64_decode(json_string(inner), &bytes) != OK) {
+    else if (base64_decode_lines(json_string(inner), &bytes) != OK) {
         buf_add_span(&bytes, json_string(inner)); /* for the digest */
         m->refusal = "the wrapped message is not in base64, contrary to the option unwrap-encoding";
     }

@@ -1,5 +1,6 @@
 #include "model/dialect/task_limit.h"
 
+#include "base/base64.h"
 #include "base/json_edit.h"
 #include "model/dialect/table.h"
 #include "model/dialect/text.h"
@@ -38,7 +39,7 @@ static bool remove_from_base64(struct span text, const struct task_format *forma
                                struct buf *out) {
     struct buf decoded = {.max = SIZE_MAX}, edited = {.max = SIZE_MAX};
     const bool was_removed = text_starts_with(text, span_str(JSON_IN_BASE64)) &&
-                             base64_decode(text, &decoded) == OK &&
+                             base64_decode_lines(text, &decoded) == OK &&
                              remove_from(buf_span(&decoded), format, &edited);
     if (was_removed)
         base64_encode(buf_span(&edited), out);

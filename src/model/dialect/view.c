@@ -1,4 +1,5 @@
 /* Finds a letter's dialect, and the values at its locations. */
+#include "base/base64.h"
 #include "base/be.h"
 #include "base/encoding.h"
 #include "base/json_edit.h"
@@ -60,7 +61,8 @@ const struct json *dialect_own_body(struct dialect_view *view) {
 
 struct span dialect_decode_json(struct dialect_view *view, struct span value) {
     struct buf text = {.max = SIZE_MAX};
-    if (text_starts_with(value, span_str(JSON_IN_BASE64)) && base64_decode(value, &text) == OK)
+    if (text_starts_with(value, span_str(JSON_IN_BASE64)) &&
+        base64_decode_lines(value, &text) == OK)
         return dialect_take(view, &text);
     buf_release(&text);
     return value;

@@ -43,6 +43,14 @@ def test_paths(queue, path, payload, shown):
     assert message.get("masked", False) == (shown != payload)
 
 
+@pytest.mark.parametrize("encode", [base64.b64encode, base64.encodebytes])
+def test_an_error_that_quotes_a_decoded_value(queue, encode):
+    queue.put(mask=MASK)
+    queue.enqueue(json.dumps({"card": encode(SECRET.encode()).decode()}))
+    letter = queue.fail(queue.claim(), permanent=True, error=f"declined {SECRET}")
+    assert letter["last_error"] == f"declined {HIDDEN}"
+
+
 @pytest.mark.parametrize("mask", ["payload", ["card"], ["payload."], ["payload.a[0]"], ["headers.a"], [1], ["payload"] * 33])
 def test_invalid_masks(queue, mask):
     assert queue.put(mask=mask, expect=422)["errors"][0]["field"] == "mask"

@@ -52,7 +52,8 @@ def test_every_format(serve, endpoint, form, values):
     PATIENT, {"args": [[PATIENT]]}, {"body": json.dumps(PATIENT)}, gzip.compress(json.dumps(PATIENT).encode()),
     "Firstname Surname;HIV;42;swordfish", "<p name='Firstname Surname' age='42'>HIV swordfish</p>", pickle.dumps(PATIENT),
     base64.b64encode(pickle.dumps(PATIENT)).decode(), json.dumps(PATIENT).encode("utf-16"), {**PATIENT, "scan": "x" * 400_000},
-], ids=["JSON", "nested", "embedded", "gzip", "CSV", "XML", "binary", "base64", "UTF-16", "large"])
+    base64.encodebytes(pickle.dumps(PATIENT)).decode(),
+], ids=["JSON", "nested", "embedded", "gzip", "CSV", "XML", "binary", "base64", "UTF-16", "large", "base64 in lines"])
 def test_every_kind_of_payload(serve, endpoint, payload):
     assert title_of(serve, endpoint, bug(ERROR), payload) == HIDDEN
 
