@@ -167,6 +167,7 @@ core_sources += files(
   'inspect/routing/queue_role.c',
   'inspect/routing/role.c',
   'inspect/routing/rule_message.c',
+  'inspect/routing/trail.c',
   'inspect/schemas.c',
   'inspect/search/comparison.c',
   'inspect/search/comparison_basis.c',

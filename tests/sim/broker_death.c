@@ -82,25 +82,51 @@ static size_t first_since_redrive(const struct broker_trail *t) {
     return i;
 }
 
+static bool is_repeat(const struct broker_trail *t, size_t first, size_t index) {
+    while (t->queues[first] != t->queues[index])
+        first++;
+    return first < index;
+}
+
+/* A full trail loses its oldest repeated visit, or else its second entry if that precedes the last mark. This world has no masks. */
+static bool extend_trail(struct broker_trail *t, uint64_t queue, enum reason reason) {
+    if (t->n == TRAIL_MAX) {
+        const size_t recent = reason == REASON_MANUAL ? TRAIL_MAX + 1 : first_since_redrive(t);
+        size_t lost = 1;
+        while (lost < t->n &&
+               (lost + 1 == recent || !is_repeat(t, lost < recent ? 0 : recent, lost)))
+            lost++;
+        if (lost == t->n && (recent == 1 || recent == 2))
+            return false;
+        t->n--;
+        for (size_t i = lost < TRAIL_MAX ? lost : 1; i < t->n; i++) {
+            t->queues[i] = t->queues[i + 1];
+            t->reasons[i] = t->reasons[i + 1];
+        }
+    }
+    t->queues[t->n] = queue;
+    t->reasons[t->n++] = reason;
+    return true;
+}
+
 /* The trail with the mark that the first move after a redrive adds. */
-static struct broker_trail marked_trail(const struct broker_message *x) {
+static struct broker_trail marked_trail(const struct broker_message *x, bool by_exchange) {
     struct broker_trail t = x->trail;
     const bool is_first = x->sent_again && (x->reason == REASON_NONE || !x->saved.max_retries);
-    if (is_first && t.n + 2 <= TRAIL_MAX && (t.n == 0 || t.queues[t.n - 1] != x->queue)) {
-        t.queues[t.n] = x->queue;
-        t.reasons[t.n++] = REASON_MANUAL;
-    }
+    if (is_first && (by_exchange || t.n + 2 <= TRAIL_MAX) &&
+        (t.n == 0 || t.queues[t.n - 1] != x->queue))
+        (void)extend_trail(&t, x->queue, REASON_MANUAL);
     return t;
 }
 
 static bool is_new_since_redrive(const struct broker_message *x, uint64_t queue) {
-    const struct broker_trail t = marked_trail(x);
+    struct broker_trail t = marked_trail(x, true);
     size_t i = first_since_redrive(&t);
-    if (i == 0 || t.n == TRAIL_MAX || queue == x->queue)
+    if (i == 0 || queue == x->queue)
         return false;
     while (i < t.n && t.queues[i] != queue)
         i++;
-    return i == t.n;
+    return i == t.n && extend_trail(&t, x->queue, REASON_EXPIRED);
 }
 
 static void find_by_exchange(struct broker_run *r, const struct broker_message *x,
@@ -245,10 +271,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     if (w->by_exchange)
         x->envelope = w->envelope;
     x->trail = w->trail;
-    if (x->trail.n < TRAIL_MAX) {
-        x->trail.queues[x->trail.n] = q->number;
-        x->trail.reasons[x->trail.n++] = reason;
-    }
+    (void)extend_trail(&x->trail, q->number, reason);
     if (!x->has_source && x->state == STATE_DEAD)
         x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority, q->number};
     if (!x->has_source)
@@ -337,8 +360,10 @@ static void find_ways(struct broker_run *r, struct broker_message *x, enum reaso
     const struct broker_queue *q = broker_queue_of(r->b, x->queue);
     const struct broker_policy *policy;
     struct settings s = broker_settings(r->b, q, &policy);
-    *w = (struct ways){
-        .observed = d, .envelope = x->envelope, .trail = marked_trail(x), .priority = x->priority};
+    *w = (struct ways){.observed = d,
+                       .envelope = x->envelope,
+                       .trail = marked_trail(x, s.dlx >= 0),
+                       .priority = x->priority};
     if (s.dlx >= 0)
         find_by_exchange(r, x, q, &s, reason, w);
     else
@@ -358,7 +383,8 @@ bool broker_has_way(struct broker_run *r, const struct broker_message *x) {
     const struct broker_queue *q = broker_queue_of(r->b, x->queue);
     const struct broker_policy *policy;
     struct settings s = broker_settings(r->b, q, &policy);
-    w = (struct ways){.envelope = x->envelope, .trail = marked_trail(x), .priority = x->priority};
+    w = (struct ways){
+        .envelope = x->envelope, .trail = marked_trail(x, s.dlx >= 0), .priority = x->priority};
     if (s.dlx >= 0)
         find_by_exchange(r, x, q, &s, x->reason, &w);
     for (size_t i = 0; i < w.n; i++) {

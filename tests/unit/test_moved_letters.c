@@ -2,6 +2,8 @@
 #define RIG_CHECKPOINTS 20
 #include "topology_rig.h"
 
+#include "engine/store/context.h"
+
 #define TO(queue) "\"x-dead-letter-exchange\":\"\",\"x-dead-letter-routing-key\":\"" queue "\""
 
 static const struct act ann = {.actor = {(const uint8_t *)"ann", 3}};
@@ -247,6 +249,115 @@ static void detours_make_no_letters(void) {
     rig_end(&r);
 }
 
+static uint64_t number_of(struct rig *r, const char *queue) {
+    return queue_by_name(&r->engine->st, s(queue))->number;
+}
+
+static void set_extensions(struct rig *r, const char *queue, const char *extensions) {
+    const struct policy policy = policy_default();
+    const struct policy_texts texts = {.extensions = s(extensions)};
+    bool is_new;
+    CHECK(engine_queue_put(r->engine, r->now, s(queue), &policy, &texts, &ann, &is_new) == OK);
+}
+
+/* Fills the trail: the message goes from "work" to "dlq" and is redriven, the last time to `next`. */
+static void redrive_repeatedly(struct rig *r, const char *next) {
+    publish(r, "", "work");
+    for (int left = TRAIL_MAX + 2; left >= 0; left--) {
+        die(r, "work", "Timeout", "late");
+        start(r, (struct job_new){.kind = JOB_REDRIVE,
+                                  .force = true,
+                                  .queue = s("work"),
+                                  .to = s(left > 0 ? NULL : next)});
+        tick(r);
+    }
+    CHECK(ready(r, next) == 1);
+}
+
+static void full_trail_records_a_detour(void) {
+    struct rig r;
+    begin(&r);
+    declare(&r, "next", "{" TO("wait") "}");
+    declare(&r, "other", NULL);
+    declare(&r, "wait", "{\"x-message-ttl\":10,\"x-dead-letter-exchange\":\"events\"}");
+    exchange(&r, "events", EXCHANGE_FANOUT);
+    bind(&r, "events", "next", "", NULL);
+    bind(&r, "events", "other", "", NULL);
+    redrive_repeatedly(&r, "next");
+    die(&r, "next", "Timeout", "late");
+    r.now += 10;
+    tick(&r);
+    CHECK(ready(&r, "next") == 1 && ready(&r, "other") == 1);
+    const struct span trail = message(&r, "next", first_id(&r, "next", STATE_PENDING)).trail;
+    CHECK_EQ(trail.n, TRAIL_MAX * TRAIL_ENTRY_BYTES);
+    CHECK(trail_queue(trail, TRAIL_MAX - 2) == number_of(&r, "next") &&
+          trail_queue(trail, TRAIL_MAX - 1) == number_of(&r, "wait"));
+    topology_restart(&r);
+    rig_end(&r);
+}
+
+/* The redrive permits one more round, and no more. */
+static void full_trail_ends_a_cycle_after_a_redrive(void) {
+    struct rig r;
+    begin(&r);
+    declare(&r, "ping", "{\"x-message-ttl\":10," TO("pong") "}");
+    declare(&r, "pong", "{\"x-message-ttl\":10," TO("ping") "}");
+    redrive_repeatedly(&r, "ping");
+    for (int round = 0; round < 3; round++) {
+        r.now += 10;
+        tick(&r);
+        CHECK(ready(&r, "pong") == 1);
+        r.now += 10;
+        tick(&r);
+        CHECK(dead(&r, "pong") == 1 && ready(&r, "ping") == 0);
+        start(&r, (struct job_new){
+                      .kind = JOB_REDRIVE, .force = true, .queue = s("pong"), .to = s("ping")});
+        tick(&r);
+    }
+    rig_end(&r);
+}
+
+static void full_trail_is_forwarded(void) {
+    struct rig r;
+    begin(&r);
+    declare(&r, "sink", NULL);
+    declare(&r, "relay", NULL);
+    redrive_repeatedly(&r, "relay");
+    set_extensions(&r, "relay", "{\"forward_to\":\"sink\"}");
+    tick(&r);
+    CHECK(ready(&r, "sink") == 1 && dead(&r, "relay") == 0);
+    rig_end(&r);
+}
+
+/* The message passes more queues than its trail can name. */
+static void full_trail_keeps_masks(void) {
+    enum { QUEUES = TRAIL_MAX + 6 };
+    struct rig r;
+    char names[QUEUES + 1][8], arguments[128];
+    topology_begin(&r);
+    for (int i = QUEUES; i >= 0; i--) {
+        snprintf(names[i], sizeof names[i], "q%d", i);
+        snprintf(arguments, sizeof arguments, "{" TO("q%d") "}", i + 1);
+        declare(&r, names[i], arguments);
+    }
+    set_extensions(&r, "q1", "{\"mask\":[\"payload.card\"]}");
+    set_extensions(&r, "q3", "{\"mask\":[\"payload.name\"]}");
+    const uint64_t masked = number_of(&r, "q1"), deleted = number_of(&r, "q3");
+    publish(&r, "", "q0");
+    for (int i = 0; i < QUEUES; i++) {
+        die(&r, names[i], "Timeout", "late");
+        if (i == 5)
+            CHECK(engine_queue_delete(r.engine, r.now, s("q3"), true, &ann) == OK);
+        tick(&r);
+    }
+    const struct span trail =
+        message(&r, names[QUEUES], first_id(&r, names[QUEUES], STATE_PENDING)).trail;
+    CHECK(trail_includes(trail, masked) && trail_includes(trail, deleted));
+    CHECK(!trail_includes(trail, number_of(&r, "q2")));
+    CHECK_EQ(trail_queue(trail, TRAIL_MAX - 1), number_of(&r, names[QUEUES - 1]));
+    rig_end(&r);
+}
+
 /* A queue whose time to live leads to a parking lot is a dead-letter queue. */
 static void waits_before_the_last_queue(void) {
     struct rig r;
@@ -395,6 +506,10 @@ int main(void) {
     RUN(goes_home);
     RUN(one_at_a_time);
     RUN(detours_make_no_letters);
+    RUN(full_trail_records_a_detour);
+    RUN(full_trail_ends_a_cycle_after_a_redrive);
+    RUN(full_trail_is_forwarded);
+    RUN(full_trail_keeps_masks);
     RUN(waits_before_the_last_queue);
     RUN(copies_are_one_letter);
     RUN(takes_what_was_sent_there);

@@ -33,6 +33,11 @@ static const struct queue *queue_or_heir(const struct engine *e, uint64_t number
     return queue_by_number(&e->st, name_id != 0 ? follow_link(e, "heir", name_id) : number);
 }
 
+bool trail_entry_has_mask(const struct engine *e, uint64_t number) {
+    const struct queue *q = queue_or_heir(e, number);
+    return q != NULL && queue_mask(e, span_of(q->name, q->name_bytes)) != NULL;
+}
+
 /* Forwarding adds entries without a reason, and sets no origin. */
 static bool was_forwarded(struct span trail) {
     for (size_t at = TRAIL_ENTRY_BYTES - 1; at < trail.n; at += TRAIL_ENTRY_BYTES)

@@ -9,6 +9,8 @@
 
 /* The queue's policy member, or NULL. */
 const struct json *queue_mask(const struct engine *e, struct span queue);
+/* True if the queue with this number has a mask, or has left one behind at its deletion. */
+bool trail_entry_has_mask(const struct engine *e, uint64_t number);
 
 /* The queues to which `queue` may move a dead letter: its target, or those bound to its dead-letter topic. Stops and returns
  * false when f does. */

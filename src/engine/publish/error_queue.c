@@ -15,6 +15,7 @@
 #include "engine/inspect/masking.h"
 #include "engine/inspect/parking_lot.h"
 #include "engine/inspect/republish_index.h"
+#include "engine/inspect/routing/trail.h"
 #include "engine/publish/parked_origin.h"
 #include "engine/store/append.h"
 #include "engine/store/envelopes.h"
@@ -249,7 +250,8 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     t.message.how = MESSAGE_MOVED;
     t.message.moved_from = origin->number;
     t.message.origin = queue_name(origin);
-    if (trail_add(a->record.trail, origin->number, REASON_REJECTED, t.trail, &t.message.trail.n))
+    if (trail_extend(e, a->record.trail, origin->number, REASON_REJECTED, t.trail,
+                     &t.message.trail.n))
         t.message.trail.p = t.trail;
 
     const uint32_t slot = slot_find(&e->st, a->record.id);

@@ -6,6 +6,7 @@
 #include "engine/delivery/failure.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/mask_scope.h"
+#include "engine/inspect/routing/trail.h"
 #include "engine/messages.h"
 #include "engine/prefetch.h"
 #include "engine/publish.h"
@@ -49,10 +50,11 @@ static bool add_hop(struct engine *e, const struct slot *s, const struct message
     const bool is_redriven = s->is_resent && (slot_letter(&e->st, s)->died_at || v->parent_id);
     const struct message_view after = {.queue = v->queue, .trail = v->trail};
     const struct span carried = mask_carry(e, v, &after, e->masked.trail);
-    if (!trail_add(carried, q->number, REASON_NONE, trail, ret_bytes))
+    if (!trail_extend(e, carried, q->number, REASON_NONE, trail, ret_bytes))
         return false;
     unsigned hops = 0;
-    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < carried.n; at += TRAIL_ENTRY_BYTES) {
+    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < *ret_bytes - TRAIL_ENTRY_BYTES;
+         at += TRAIL_ENTRY_BYTES) {
         if (trail[at] == REASON_NONE && is_redriven)
             trail[at] = REASON_MANUAL;
         hops += trail[at] == REASON_NONE;

@@ -9,6 +9,7 @@
 #include "engine/inspect/routing/dead_letter_route.h"
 #include "engine/inspect/routing/redrive_mark.h"
 #include "engine/inspect/routing/role.h"
+#include "engine/inspect/routing/trail.h"
 #include "engine/memory.h"
 #include "engine/store/append.h"
 #include "engine/store/copies.h"
@@ -111,7 +112,7 @@ static bool dead_letter_find(struct engine *e, const struct queue *q, int64_t no
     envelope_pack(&e->onward, &v);
     m->envelope = buf_span(&e->onward);
     /* So that it is seen to have been here by a queue that has a target of its own. */
-    if (trail_add(m->trail, q->number, death->reason, t->trail, &m->trail.n))
+    if (trail_extend(e, m->trail, q->number, death->reason, t->trail, &m->trail.n))
         m->trail.p = t->trail;
     return true;
 }
@@ -196,8 +197,8 @@ static void set_origin(const struct engine *e, const struct queue *from, const s
     }
 }
 
-/* True at the first move after a redrive, if the trail has room for the mark and the move. A message whose last move was from
- * this queue takes the same way again, and needs no mark. */
+/* True at the first move after a redrive. A message whose last move was from this queue takes the same way again, and needs no
+ * mark. */
 static bool needs_redrive_mark(const struct engine *e, const struct queue *q, const struct slot *s,
                                const struct record_message *m) {
     const struct letter *l = s ? slot_letter(&e->st, s) : NULL;
@@ -205,8 +206,7 @@ static bool needs_redrive_mark(const struct engine *e, const struct queue *q, co
         return false;
     const bool has_moved_since = slot_extra(&e->st, s)->reason != REASON_NONE && m->source.queue;
     const size_t entries = m->trail.n / TRAIL_ENTRY_BYTES;
-    return !has_moved_since && entries + 2 <= TRAIL_MAX &&
-           (entries == 0 || trail_queue(m->trail, entries - 1) != q->number);
+    return !has_moved_since && (entries == 0 || trail_queue(m->trail, entries - 1) != q->number);
 }
 
 static bool find_queues(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
@@ -214,12 +214,14 @@ static bool find_queues(struct engine *e, const struct queue *q, const struct sl
     struct record_message *m = &t->message;
     const struct span stored = m->trail;
     uint8_t marked[sizeof t->trail];
-    if (needs_redrive_mark(e, q, s, m) &&
-        trail_add(stored, q->number, REASON_MANUAL, marked, &m->trail.n))
+    const bool is_by_topic = dead_topic_takes(&q->effective, facts->reason);
+    /* A policy's target takes no message with a full trail, so the mark must leave room for the move. */
+    const bool has_room = is_by_topic || stored.n / TRAIL_ENTRY_BYTES + 2 <= TRAIL_MAX;
+    if (has_room && needs_redrive_mark(e, q, s, m) &&
+        trail_extend(e, stored, q->number, REASON_MANUAL, marked, &m->trail.n))
         m->trail.p = marked;
-    const bool is_found = dead_topic_takes(&q->effective, facts->reason)
-                              ? find_by_topic(e, q, s, now, facts, t)
-                              : find_by_policy(e, q, facts->reason, t);
+    const bool is_found = is_by_topic ? find_by_topic(e, q, s, now, facts, t)
+                                      : find_by_policy(e, q, facts->reason, t);
     if (m->trail.p == marked) /* no move was added */
         m->trail = stored;
     return is_found;

@@ -2,6 +2,7 @@
 
 #include "engine/inspect/routing/redrive_mark.h"
 #include "engine/inspect/routing/route.h"
+#include "engine/inspect/routing/trail.h"
 #include "engine/store/envelopes.h"
 #include "engine/topics.h"
 #include "model/scope.h"
@@ -26,23 +27,25 @@ static enum reason reason_of(enum reason reason) {
     return REASON_DELIVERY_LIMIT;
 }
 
-/* True if the message was redriven and has not been in `to` since. A full trail may lack the latest moves. */
-static bool is_new_since_redrive(struct span trail, const struct queue *from,
-                                 const struct queue *to) {
+/* True if the message was redriven and has not been in `to` since. A trail that cannot record the move would not end a cycle. */
+static bool is_new_since_redrive(const struct engine *e, struct span trail,
+                                 const struct queue *from, const struct queue *to) {
     const struct span recent = trail_since_redrive(trail);
-    return recent.n < trail.n && trail.n / TRAIL_ENTRY_BYTES < TRAIL_MAX && to != from &&
-           !trail_includes(recent, to->number);
+    uint8_t extended[TRAIL_MAX * TRAIL_ENTRY_BYTES];
+    size_t bytes;
+    return recent.n < trail.n && to != from && !trail_includes(recent, to->number) &&
+           trail_extend(e, trail, from->number, REASON_EXPIRED, extended, &bytes);
 }
 
 /* Without those that would close a circle. */
-static size_t leave_cycles_out(struct routes *r, const struct envelope *v, struct span trail,
-                               const struct queue *from, struct span own_vhost) {
+static size_t leave_cycles_out(const struct engine *e, struct routes *r, const struct envelope *v,
+                               struct span trail, const struct queue *from, struct span own_vhost) {
     size_t n = 0;
     for (size_t i = 0; i < r->n; i++) {
         struct span vhost, name;
         scope_split(span_of(r->queues[i]->name, r->queues[i]->name_bytes), &vhost, &name);
         if (!span_equal(vhost, own_vhost) || !envelope_makes_cycle(v, name) ||
-            is_new_since_redrive(trail, from, r->queues[i]))
+            is_new_since_redrive(e, trail, from, r->queues[i]))
             r->queues[n++] = r->queues[i];
     }
     return n;
@@ -88,7 +91,7 @@ void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
     if (r->rule_steps > keys.rule_steps_end) /* it stays, rather than reach only some queues */
         r->n = 0;
     if (as != REASON_REJECTED)
-        r->n = leave_cycles_out(r, v, m->trail, q, vhost);
+        r->n = leave_cycles_out(e, r, v, m->trail, q, vhost);
 }
 
 struct queue *target_of_policy(struct engine *e, const struct queue *q, enum reason reason,
