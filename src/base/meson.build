@@ -35,6 +35,7 @@ core_sources += files(
   'monotonic_cond.c',
   'notify.c',
   'percent.c',
+  'random_text.c',
   'redact.c',
   'secrets.c',
   'setting.c',

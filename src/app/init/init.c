@@ -16,7 +16,7 @@
 #include "app/serve.h"
 #include "app/switchover.h"
 #include "base/help_text.h"
-#include "base/number.h"
+#include "base/random_text.h"
 #include "base/setting.h"
 #include "net/tls.h"
 
@@ -25,7 +25,6 @@
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 struct init {
@@ -361,23 +360,16 @@ static struct file_access secret_access(const struct init *n) {
                               : FILE_ACCESS(0600);
 }
 
-static bool generate_token(struct buf *out) {
-    uint64_t random[3];
-    char text[3 * 16];
-    if (getrandom(random, sizeof random, 0) != sizeof random)
-        return init_fail("cannot generate a token: %s", strerror(errno));
-    for (size_t i = 0; i < 3; i++)
-        number_put_hex(random[i], 16, text + 16 * i);
-    buf_add_span(out, span_of(text, sizeof text));
-    return true;
-}
-
 static bool add_token(struct init *n) {
     if (path_exists(n->setup.token) && !(n->token_file != NULL && has_unused_package_token(n)))
         return true;
     n->is_token_generated = n->token_file == NULL;
-    if (n->is_token_generated && !generate_token(&n->token))
-        return false;
+    if (n->is_token_generated) {
+        char digits[48];
+        if (!random_hex(digits, sizeof digits))
+            return init_fail("cannot generate a token: %s", strerror(errno));
+        buf_add(&n->token, digits, sizeof digits);
+    }
     buf_add_byte(&n->token, '\n');
     return changes_put_file(&n->changes, n->setup.token, buf_span(&n->token), secret_access(n));
 }

@@ -1,4 +1,5 @@
 #include "base/json_merge.h"
+#include "base/random_text.h"
 #include "cli/servers.h"
 #include "cli/shared/spool.h"
 #include "cli/text.h"
@@ -11,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 enum { PAYLOAD_BYTES_MIN = 16 * 1024 * 1024 };
@@ -39,18 +39,10 @@ static bool spawn(struct try_server *t, size_t payload_bytes, int stdout_fd) {
     return is_started;
 }
 
-static bool generate_secret(struct try_server *t) {
-    uint8_t bytes[TRY_SECRET_BYTES];
-    if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
-        return false;
-    for (size_t i = 0; i < sizeof bytes; i++)
-        (void)snprintf(t->secret + 2 * i, sizeof t->secret - 2 * i, "%02x", bytes[i]);
-    return true;
-}
-
 int try_server_start(struct try_server *t, const struct cli *cli, size_t payload_bytes_max) {
     int fds[2];
-    if (!generate_secret(t)) {
+    t->secret[sizeof t->secret - 1] = '\0';
+    if (!random_hex(t->secret, sizeof t->secret - 1)) {
         cli_error(cli, "cannot generate a secret: %s", strerror(errno));
         return CLI_FAILED;
     }
