@@ -37,12 +37,23 @@ static int64_t copied_id(struct span headers) {
     return id;
 }
 
-/* True if `m` is a copy of another delivery than `s` is, or shows a failure that is new. */
-static bool differs_as_retry(struct engine *e, const struct message_new *m, const struct slot *s) {
-    const int64_t copied = copied_id(m->headers);
-    const struct attempt_marks marks = attempt_marks_read(m);
+/* What a published message shows of an earlier delivery. */
+struct retry_signs {
+    const struct message_new *message;
+    int64_t copied_id;
+    struct attempt_marks marks;
+};
+
+static struct retry_signs read_retry_signs(const struct message_new *m) {
+    return (struct retry_signs){m, copied_id(m->headers), attempt_marks_read(m)};
+}
+
+/* True if the message is a copy of another delivery than `s` is, or shows a failure that is new. */
+static bool differs_as_retry(struct engine *e, const struct retry_signs *signs,
+                             const struct slot *s) {
+    const int64_t copied = signs->copied_id;
     const bool shows_failure = (s->deliveries > 0 || slot_letter(&e->st, s) != NULL) &&
-                               attempt_shows_new_failure(&marks, &(struct attempt_marks){0});
+                               attempt_shows_new_failure(&signs->marks, &(struct attempt_marks){0});
     if (copied == 0 && !shows_failure)
         return false;
     struct buf storage = {.max = SIZE_MAX}, headers = {.max = SIZE_MAX};
@@ -50,23 +61,26 @@ static bool differs_as_retry(struct engine *e, const struct message_new *m, cons
     struct message_view v = {0};
     read_message_but(e, s, LIMIT_PAYLOAD_AT_ONCE, &storage, &stored);
     view_set_record(&v, &stored);
-    const struct message_new earlier = {.payload = v.payload.p != NULL ? v.payload : m->payload,
+    const struct message_new earlier = {.payload = v.payload.p != NULL ? v.payload
+                                                                       : signs->message->payload,
                                         .headers = view_headers(&v, &headers),
                                         .key = v.key,
                                         .envelope = v.envelope};
     const struct attempt_marks earlier_marks = attempt_marks_read(&earlier);
-    const bool differs = (copied != 0 && copied != copied_id(earlier.headers)) ||
-                         (shows_failure && attempt_shows_new_failure(&marks, &earlier_marks));
+    const bool differs =
+        (copied != 0 && copied != copied_id(earlier.headers)) ||
+        (shows_failure && attempt_shows_new_failure(&signs->marks, &earlier_marks));
     buf_release(&headers);
     buf_release(&storage);
     return differs;
 }
 
 /* `s` has the key. A consumer that writes new headers is recognized by its channel, or by the failure that they show. */
-static bool is_retry_of(const struct batch *b, const struct message_new *m, const struct slot *s) {
+static bool is_retry_of(const struct batch *b, const struct retry_signs *signs,
+                        const struct slot *s) {
     const struct publisher *p = &b->request->publisher;
     return (s->state == STATE_PROCESSING && p->holds != NULL && p->holds(p->channel, s->id)) ||
-           differs_as_retry(b->engine, m, s);
+           differs_as_retry(b->engine, signs, s);
 }
 
 bool batch_is_duplicate(const struct batch *b, size_t message, const struct queue *q) {
@@ -76,8 +90,11 @@ bool batch_is_duplicate(const struct batch *b, size_t message, const struct queu
     if (original == 0)
         return false;
     const struct slot *s = slot_at(st, slot_find(st, original));
-    if (allows_exceptions(b, m) && (is_cancelled(st, s) || is_retry_of(b, m, s)))
-        return false;
+    if (allows_exceptions(b, m)) {
+        const struct retry_signs signs = read_retry_signs(m);
+        if (is_cancelled(st, s) || is_retry_of(b, &signs, s))
+            return false;
+    }
     batch_note_duplicate(b, message, original);
     return true;
 }
@@ -112,12 +129,13 @@ static void mark_replacements(const struct batch *b, size_t first, const struct 
 static bool examine_copies(const struct batch *b, const struct message_new *m, size_t first,
                            uint64_t original) {
     const struct engine_state *st = &b->engine->st;
-    if (slot_find(st, original) == 0 && copied_id(m->headers) != 0)
+    const struct retry_signs signs = read_retry_signs(m);
+    if (slot_find(st, original) == 0 && signs.copied_id != 0)
         return true;
     for (uint64_t id = original; id < original + b->count - first; id++) {
         const uint32_t i = slot_find(st, id);
         const struct slot *s = i != 0 ? slot_at(st, i) : NULL;
-        if (s != NULL && is_retry_of(b, m, s) && is_copy_of(b->engine, s, original))
+        if (s != NULL && is_retry_of(b, &signs, s) && is_copy_of(b->engine, s, original))
             return true;
         if (s != NULL && is_cancelled(st, s) && is_copy_of(b->engine, s, original))
             mark_replacements(b, first, s);
