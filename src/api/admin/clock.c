@@ -10,6 +10,10 @@
 
 #include <stdlib.h>
 
+static bool has_restore_hold(const struct clock_status *status) {
+    return status->is_restored || status->holds_outbound;
+}
+
 /* -- routes ---------------------------------------------------------------------------------- */
 
 void handle_clock(struct call *c) {
@@ -23,7 +27,7 @@ void handle_clock(struct call *c) {
     view_time_or_null(&w, "grace_until", status.grace_until);
     view_number(&w, "jump_seconds", (uint64_t)status.jump_ms / 1000);
     view_flag(&w, "ahead_of_cluster", status.is_disputed);
-    view_flag(&w, "restore_hold", status.is_restored || status.holds_outbound);
+    view_flag(&w, "restore_hold", has_restore_hold(&status));
     view_flag(&w, "correcting", status.is_correcting);
     json_end(&w, '}');
     c->reply.status = 200;
@@ -31,7 +35,7 @@ void handle_clock(struct call *c) {
 
 static void release(struct call *c, const struct act *act) {
     const struct clock_status status = engine_clock_status(call_engine(c));
-    if (status.grace_since != 0 || status.is_restored || status.holds_outbound)
+    if (status.grace_since != 0 || has_restore_hold(&status))
         engine_clock_release(call_engine(c), c->now, act);
 }
 
@@ -84,7 +88,7 @@ void metrics_put_clock(struct buf *out, const struct service *s) {
             status.grace_since != 0);
     put_one(out, "nixie_restore_hold", "gauge",
             "1 while the retention, sources or webhooks of a restored server wait for an operator.",
-            status.is_restored || status.holds_outbound);
+            has_restore_hold(&status));
     struct cluster_view view;
     const struct cluster_node *node = clock_farthest_node(s, &view);
     put_one(out, "nixie_clock_skew_seconds", "gauge",
