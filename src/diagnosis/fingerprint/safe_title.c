@@ -34,22 +34,29 @@ static bool is_the_error(const struct values *v, struct span value) {
            span_equal(value, v->facts->error_class);
 }
 
-static size_t word_bytes(struct span text, size_t at) {
-    size_t n = 0;
-    while (at + n < text.n && title_is_word_byte(text.p[at + n]))
-        n++;
-    return n;
+/* Removes the next word from `rest`, with the separators before it. False if there is none. */
+static bool next_word(struct span *rest, struct span *ret) {
+    size_t start = 0;
+    while (start < rest->n && !title_is_word_byte(rest->p[start]))
+        start++;
+    size_t end = start;
+    while (end < rest->n && title_is_word_byte(rest->p[end]))
+        end++;
+    if (end == start)
+        return false;
+    *ret = span_of(rest->p + start, end - start);
+    *rest = span_of(rest->p + end, rest->n - end);
+    return true;
 }
 
 /* An error may quote a surname, or the token of "Bearer TOKEN". A long text has most ordinary words, so those do not count there. */
 static void add_parts(struct values *v, struct span text) {
-    for (size_t at = 0, n; at < text.n; at += n + 1) {
-        n = word_bytes(text, at);
+    for (struct span rest = text, word; next_word(&rest, &word);) {
         bool counts = text.n < PROSE_BYTES_MIN;
-        for (size_t i = 0; !counts && i < n; i++)
-            counts = !is_lower(text.p[at + i]);
-        if (counts && n >= REDACT_BYTES_MIN) {
-            buf_add(&v->parts, text.p + at, n);
+        for (size_t i = 0; !counts && i < word.n; i++)
+            counts = !is_lower(word.p[i]);
+        if (counts && word.n >= REDACT_BYTES_MIN) {
+            buf_add_span(&v->parts, word);
             buf_add_byte(&v->parts, ' ');
         }
     }
@@ -106,9 +113,14 @@ static void add_headers(struct values *v, const struct failed_message *m) {
 
 /* -- hiding them ------------------------------------------------------------------------------- */
 
+/* `part` is within `text`. */
+static void overwrite(struct span part, struct buf *text) {
+    memset(text->p + (part.p - text->p), ' ', part.n);
+}
+
 static void overwrite_word(struct span word, struct buf *text) {
     for (struct span found; (found = title_find_word(buf_span(text), word)).n > 0;)
-        memset(text->p + (found.p - text->p), ' ', found.n);
+        overwrite(found, text);
 }
 
 /* The fields of other formats have unknown bounds, so each word of the text counts if the payload has it. In a text, a short one must
@@ -121,23 +133,17 @@ static void overwrite_words_of(struct span payload, struct buf *text) {
     for (size_t i = 0; i < payload.n; i++)
         if (payload.p[i] != 0) /* as in UTF-16 */
             buf_add_byte(&bytes, payload.p[i]);
-    for (size_t at = 0, n; at < text->n && bytes.n > 0; at += n + 1) {
-        n = word_bytes(buf_span(text), at);
-        const struct span word = span_of(text->p + at, n);
-        if (n >= part_bytes_min ? memmem(bytes.p, bytes.n, word.p, n) != NULL
-                                : title_find_word(buf_span(&bytes), word).n > 0)
-            memset(text->p + at, ' ', n);
-    }
+    for (struct span rest = buf_span(text), word; bytes.n > 0 && next_word(&rest, &word);)
+        if (word.n >= part_bytes_min ? memmem(bytes.p, bytes.n, word.p, word.n) != NULL
+                                     : title_find_word(buf_span(&bytes), word).n > 0)
+            overwrite(word, text);
     buf_release(&bytes);
 }
 
 static void overwrite_parts(struct span parts, struct buf *text) {
-    for (size_t at = 0, n; at < text->n; at += n + 1) {
-        n = word_bytes(buf_span(text), at);
-        const struct span word = span_of(text->p + at, n);
+    for (struct span rest = buf_span(text), word; next_word(&rest, &word);)
         if (title_find_word(parts, word).n > 0 && !text_describes_failure(word))
-            memset(text->p + at, ' ', n);
-    }
+            overwrite(word, text);
 }
 
 static struct span hide_values(struct values *v, const struct layer *content, struct span text,
