@@ -259,13 +259,6 @@ static bool is_completed(const struct json *job) {
            (job_has(job, "unverified") && reply_text(job, "suspected_failure").n == 0);
 }
 
-static bool is_laravel_job(const struct json *letter) {
-    struct json *body = json_parse_container(reply_text(letter, "payload"));
-    const bool is_job = json_get(body, "displayName") != NULL && json_get(body, "maxTries") != NULL;
-    json_free(body);
-    return is_job;
-}
-
 /* Returns NULL if nothing contradicts the acknowledgement. */
 static const char *doubt_about(const struct evidence *e, const struct try_letter *l,
                                const struct json *job) {
@@ -275,7 +268,7 @@ static const char *doubt_about(const struct evidence *e, const struct try_letter
         return "the worker published it again";
     if (awaits_event(e, l))
         return "Celery acknowledged the task, but sent no task-succeeded event";
-    if (is_laravel_job(l->exported))
+    if (laravel_is_job(reply_text(l->exported, "payload")))
         return "Laravel also acknowledges a job that has failed";
     if (e->follow_ups->failed > 0)
         return "a message that the worker created has failed";

@@ -83,6 +83,13 @@ bool task_is_timer(struct span headers, struct span payload) {
     return is_timer;
 }
 
+bool laravel_is_job(struct span payload) {
+    struct json *body = json_parse_container(payload);
+    const bool is_job = json_get(body, "displayName") != NULL && json_get(body, "maxTries") != NULL;
+    json_free(body);
+    return is_job;
+}
+
 uint32_t celery_retries(struct span headers) {
     static const char member[] = "\"retries\":";
     const size_t n = sizeof member - 1;

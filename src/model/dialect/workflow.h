@@ -23,6 +23,9 @@ int64_t celery_wrapped_expiry(struct span payload);
 /* True for a task of protocol 1 or 2 on a broker with headers. Fast for other messages. */
 bool celery_is_task(struct span headers, struct span payload);
 
+/* True if the payload itself, without a wrapper, is a job of Laravel. */
+bool laravel_is_job(struct span payload);
+
 /* Dramatiq keeps these in the payload. Both are 0 for other messages. */
 struct dramatiq_options {
     uint32_t retries;
