@@ -1,14 +1,18 @@
 /* A new subscription receives only later messages. It gets the original's backlog by seeking to a snapshot of the same
- * name. The snapshot is created first and deleted last, so its existence shows that an interrupted seek is still due. */
+ * name. The snapshot is created first and deleted last, so its existence shows that an interrupted seek is still due. If Pub/Sub
+ * refuses the snapshot, a label on the subscription records that its backlog is missing. */
 #include "sources/pubsub/copy.h"
 
 #include "base/hash.h"
 #include "base/json_member.h"
+#include "base/logging.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define UNUSED_LIFETIME "604800s" /* the shortest that Pub/Sub allows with its default retention */
+#define BACKLOG_LABEL "nixie-backlog"
+#define BACKLOG_MISSING "missing"
 
 struct resource_name pubsub_copy_name(const struct source_config *config,
                                       const struct resource_name *original) {
@@ -62,12 +66,19 @@ static bool create(struct pubsub_client *c, const struct remote_subscription *or
         return source_fail(context, "cannot copy %s: %s", original->name.text, context->error);
     *ret_lacks_backlog = status != 200 && status != 409;
     if (*ret_lacks_backlog)
-        source_fail(context, "only new messages are copied: %s", context->error);
+        log_warn("source %s: the backlog of %s cannot be copied: %s", context->config->name,
+                 original->name.text, context->error);
 
     r = begin(c, "CreateSubscription", "topic", PUBSUB_TOPICS, &original->topic);
     member_put_text(&r->parameters, "filter", span_str(original->filter));
     json_name(&r->parameters, "enableMessageOrdering");
     json_put_bool(&r->parameters, original->is_ordered);
+    if (*ret_lacks_backlog) {
+        json_name(&r->parameters, "labels");
+        json_begin(&r->parameters, '{');
+        member_put_text(&r->parameters, BACKLOG_LABEL, span_str(BACKLOG_MISSING));
+        json_end(&r->parameters, '}');
+    }
     json_name(&r->parameters, "expirationPolicy");
     json_begin(&r->parameters, '{');
     member_put_text(&r->parameters, "ttl", span_str(UNUSED_LIFETIME));
@@ -76,14 +87,25 @@ static bool create(struct pubsub_client *c, const struct remote_subscription *or
            source_fail(context, "cannot copy %s: %s", original->name.text, context->error);
 }
 
+bool pubsub_copy_find(struct pubsub_client *c, const struct resource_name *name, bool *ret_exists,
+                      bool *ret_lacks_backlog) {
+    struct rest_request *r = pubsub_request_new(c, "GetSubscription");
+    pubsub_request_start(c, r, PUBSUB_SUBSCRIPTIONS, name, "");
+    *ret_exists = pubsub_request_finish(r);
+    *ret_lacks_backlog =
+        *ret_exists &&
+        span_equal_str(member_text(json_get(r->reply, "labels"), BACKLOG_LABEL), BACKLOG_MISSING);
+    const bool ok = *ret_exists || pubsub_request_is_rejected(r);
+    rest_request_free(r);
+    return ok;
+}
+
 bool pubsub_copy_prepare(struct pubsub_client *c, const struct remote_subscription *original,
                          bool *ret_lacks_backlog) {
     const struct resource_name name = pubsub_copy_name(c->rest.context->config, &original->name);
-    struct remote_subscription own;
-    *ret_lacks_backlog = false;
-    if (!pubsub_subscription_get(c, &name, &own) ||
-        ((own.name.text[0] == '\0' || own.is_hidden) &&
-         !create(c, original, &name, ret_lacks_backlog)))
+    bool exists;
+    if (!pubsub_copy_find(c, &name, &exists, ret_lacks_backlog) ||
+        (!exists && !create(c, original, &name, ret_lacks_backlog)))
         return false;
     if (*ret_lacks_backlog)
         return true;

@@ -174,11 +174,6 @@ static void review_subscription(const struct survey *s, const struct remote_subs
                                 bool is_unfed) {
     const struct source_config *config = s->client.rest.context->config;
     source_report_topic(s->report, span_str(m->name.text), m->is_live, -1);
-    if (config->copies)
-        source_report_note(
-            s->report, false,
-            "Nixie will create the subscription %s beside %s. That needs the role pubsub.editor, which cannot be tested.",
-            pubsub_copy_name(config, &m->name).text, m->name.text);
     for (const struct remote_subscription *other = s->matched.items; other < m; other++)
         if (!m->is_live && m->topic.text[0] != '\0' && pubsub_name_equal(&m->topic, &other->topic))
             source_report_note(
@@ -204,6 +199,25 @@ static void review_subscription(const struct survey *s, const struct remote_subs
                 : "no dead-letter policy in the project names its topic");
 }
 
+/* Only an attempt shows whether Pub/Sub makes a snapshot, and a check must create nothing. */
+static bool review_copy(struct survey *s, const struct resource_name *original) {
+    const struct resource_name name = pubsub_copy_name(s->client.rest.context->config, original);
+    bool exists, lacks_backlog;
+    if (!pubsub_copy_find(&s->client, &name, &exists, &lacks_backlog))
+        return false;
+    if (lacks_backlog)
+        source_report_note(s->report, true,
+                           "The copy is incomplete: " PUBSUB_COPY_LACKS_BACKLOG ".", original->text,
+                           name.text);
+    else if (!exists)
+        source_report_note(
+            s->report, false,
+            "Nixie will create the subscription %s beside %s. That needs the role pubsub.editor, which cannot be tested. "
+            "Pub/Sub copies none of the backlog if its oldest message is about seven days old or more; the source then has a warning.",
+            name.text, original->text);
+    return true;
+}
+
 static bool survey_project(struct survey *s) {
     const struct source_context *context = s->client.rest.context;
     long rejection;
@@ -218,8 +232,11 @@ static bool survey_project(struct survey *s) {
     if (rejection != 0)
         source_report_note(s->report, true, "The dead-letter policies were not checked: %s",
                            context->error);
-    for (size_t i = 0; i < s->matched.count; i++)
+    for (size_t i = 0; i < s->matched.count; i++) {
+        if (context->config->copies && !review_copy(s, &s->matched.items[i].name))
+            return false;
         review_subscription(s, &s->matched.items[i], rejection == 0 && !s->is_fed[i]);
+    }
     if (s->matched.unmatched != NULL)
         source_report_note(s->report, true, "No subscription matches %s.", s->matched.unmatched);
     for (size_t i = 0; i < s->uncollected_count; i++)

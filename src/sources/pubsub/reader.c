@@ -36,6 +36,7 @@ struct pull {
     int64_t next_at;
     bool is_rejected; /* its latest request */
     bool was_read;
+    bool lacks_backlog; /* of a copy */
 };
 
 /* A subscription that has dead-lettered a message. */
@@ -61,13 +62,8 @@ static bool open_pull(struct reader *r, const struct remote_subscription *s, str
     *ret = (struct pull){.name = s->name, .limit = PUBSUB_BATCH_MESSAGES};
     if (!r->context->config->copies)
         return true;
-    bool lacks_backlog = false;
     ret->name = pubsub_copy_name(r->context->config, &s->name);
-    if (!pubsub_copy_prepare(&r->client, s, &lacks_backlog))
-        return false;
-    if (lacks_backlog)
-        reader_warn(&r->warning, r->context, s->name.text);
-    return true;
+    return pubsub_copy_prepare(&r->client, s, &ret->lacks_backlog);
 }
 
 static bool discover(struct reader *r) {
@@ -355,6 +351,12 @@ void pubsub_reader_progress(void *reader, struct source_progress *ret) {
     if (r->subscriptions.unmatched != NULL)
         snprintf(ret->warning, sizeof ret->warning, "no subscription matches %s",
                  r->subscriptions.unmatched);
+    for (size_t i = 0; i < r->subscriptions.count && ret->warning[0] == '\0'; i++) {
+        if (!r->pulls[i].lacks_backlog)
+            continue;
+        snprintf(ret->warning, sizeof ret->warning, PUBSUB_COPY_LACKS_BACKLOG,
+                 r->subscriptions.items[i].name.text, r->pulls[i].name.text);
+    }
 }
 
 void pubsub_reader_list_queues(void *reader, struct source_queues *list) {

@@ -1,6 +1,7 @@
 """Replies and credentials of Google's service that the test servers lack, and invalid definitions."""
 import base64
 import json
+import re
 import ssl
 import subprocess
 import time
@@ -73,6 +74,25 @@ def test_an_interrupted_copy_still_gets_the_backlog(nixie, broker, proxy):
     proxy.hooks["seek"] = first(error(503, "UNAVAILABLE"))
     assert nixie.collect(1, copy=True)[0]["payload"] == "earlier"
     assert len(proxy.bodies("seek")) == 2 and broker.depth(broker.dlq) == 1
+
+
+def test_a_copy_without_its_backlog_keeps_a_warning(nixie, broker, proxy):
+    def warning():
+        return nixie.status()["warning"] or ""
+
+    notes = nixie.notes(copy=True)
+    assert "about seven days old" in notes
+    own = re.search(r"nixie-copy-\S+", notes)[0]
+    proxy.hooks[own] = lambda body, forward: error(400, "FAILED_PRECONDITION") if "subscription" in (body or {}) else forward(body)
+    broker.put(broker.dlq, ["earlier"])
+    nixie.add(copy=True)
+    eventually(lambda: "only new messages" in warning())
+    proxy.hooks.clear()
+    nixie.server.restart()
+    eventually(lambda: "only new messages" in warning() and own in warning())
+    assert "The copy is incomplete" in nixie.notes(copy=True) and nixie.letters() == []
+    broker.call("DELETE", f"subscriptions/{own}")
+    eventually(lambda: [m["payload"] for m in nixie.letters()] == ["earlier"] and not warning())
 
 
 def test_a_deleted_copy_is_created_again(nixie, broker):
