@@ -147,6 +147,7 @@ struct source_progress {
     uint64_t lost;   /* removed by the broker before they were read, since the last call */
     bool is_stalled; /* records wait that cannot be read now, so no observation period ends */
     char warning[SOURCE_TEXT_MAX]; /* a current problem that does not stop the reader, or empty */
+    bool is_warning_historical;    /* it concerns only earlier records, so new ones are all read */
 };
 
 /* The dead-letter queues that a reader finds. */

@@ -356,6 +356,7 @@ void pubsub_reader_progress(void *reader, struct source_progress *ret) {
             continue;
         snprintf(ret->warning, sizeof ret->warning, PUBSUB_COPY_LACKS_BACKLOG,
                  r->subscriptions.items[i].name.text, r->pulls[i].name.text);
+        ret->is_warning_historical = true;
     }
 }
 

@@ -276,6 +276,7 @@ static uint64_t read_activity(struct source_reader *r) {
         r->reported_letters = r->dead_stored;
         runner->progress.lag = r->activity.progress.lag;
         runner->progress.is_stalled = r->activity.progress.is_stalled;
+        runner->progress.is_warning_historical = r->activity.progress.is_warning_historical;
         source_text_copy(r->activity.progress.warning, runner->progress.warning);
         if (letters_left(runner) == 0 && runner->definition->config.live.count == 0)
             runner->progress.lag = -1; /* a connector without demand may not measure it */
@@ -319,7 +320,7 @@ static bool is_current(const struct source_reader *r) {
     if (r->open_reports < CURRENT_REPORTS || p->is_stalled)
         return false;
     /* The lag of a live topic says nothing about the dead-letter topics. */
-    return p->lag < 0 ? p->warning[0] == '\0'
+    return p->lag < 0 ? p->warning[0] == '\0' || p->is_warning_historical
                       : p->lag < CURRENT_LAG || r->runner->definition->config.live.count > 0;
 }
 

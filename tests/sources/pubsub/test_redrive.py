@@ -1,4 +1,5 @@
 """The check before a send, evidence for a sample, and the order of a key."""
+import re
 import time
 import urllib.parse
 
@@ -108,6 +109,18 @@ def test_without_monitoring_a_job_stops_after_its_sample(nixie, broker, proxy):
     assert proxy.bodies("timeSeries") == []
     nixie.call("PATCH", f"/redrives/{job['id']}", {"state": "cancelled"})
     assert outcome(nixie, nixie.redrive(sample=1, without_evidence=True))["state"] == "done"
+
+
+def test_a_copy_without_its_backlog_still_gives_evidence(nixie, broker, proxy, monitoring):
+    own = re.search(r"nixie-copy-\S+", nixie.notes(copy=True))[0]
+    proxy.hooks[own] = lambda body, forward: error(400, "FAILED_PRECONDITION") if "subscription" in (body or {}) else forward(body)
+    nixie.add(copy=True, observe_seconds=1)
+    eventually(lambda: "only new messages" in str(nixie.status()["warning"]))
+    broker.put(broker.work, numbered(3))
+    broker.fail(3)
+    nixie.wait(collected=3)
+    monitoring[broker.work] = 30
+    assert outcome(nixie, nixie.redrive(sample=1))["state"] == "done"
 
 
 def test_a_sample_passes_once_the_backlog_is_newer(nixie, broker, proxy, monitoring):
