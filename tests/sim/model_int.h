@@ -237,6 +237,8 @@ void cancels_end_tick(struct run *r);
 void jobs_begin_tick(struct run *r);
 /* What becomes of dead letters: discarded and purged by jobs, taken by retention. */
 void letters_go(struct run *r);
+/* It reads the total from the engine, so it follows all other expiries of the tick. */
+void count_expired_before_purge(struct run *r);
 /* Retention removes such a letter of a dead-letter queue in the tick in which its lease ends. */
 bool retention_is_over(const struct run *r, const struct model_message *x);
 bool returned_letter_expires(struct run *r, struct model_message *x);

@@ -208,6 +208,10 @@ void letters_go(struct run *r) {
             model_remove(m, i);
         else
             i++;
+}
+
+void count_expired_before_purge(struct run *r) {
+    struct model *m = r->m;
     for (int q = 0; q < MODEL_QUEUES; q++) {
         struct queue_view v;
         uint64_t *expired = &m->queues[q].ledger.expired;

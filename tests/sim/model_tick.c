@@ -287,6 +287,7 @@ void tick(struct run *r) {
     cancels_go_on(r);
     letters_go(r);
     messages_due(r);
+    count_expired_before_purge(r);
     cancels_go_on(r);
     deaths_join(r);
     for (int q = 0; q < MODEL_QUEUES; q++)
