@@ -482,7 +482,7 @@ static const char *advice(const struct remote *r) {
     case 429:
         return span_equal_str(reply_text(r->reply, "title"), "too many jobs")
                    ? "; list them with nixie jobs, and cancel some"
-                   : "; the queue's max_messages or max_bytes is reached";
+                   : "";
     case 503:
         return "; try again in a moment";
     case 507:

@@ -13,8 +13,8 @@ way        reject   dead    quorum  classic  reject-publish  reject-publish-dlx
 publish    xy!      xy+a    ay      ay       xy!             xy+a!
 enqueue    xy!      xy+a    ay      ay       xy!             xy!
 batch      xy!      xy+a    ay      ay       xy!             xy!
-replay     axy      axy     axy     axy      axy             axy
-edit       xy+a!    xy+a!   axy+a   axy+a    axy+a           axy+a
+replay     xy+a!    xy+a!   axy     axy      xy+a!           xy+a!
+edit       xy+a!    xy+a!   axy+a   axy+a    xy+a!           xy+a!
 redrive    xy+a     xy+a    xy+a    xy+a     xy+a            xy+a
 patched    xy+a     xy+a    xy+a    xy+a     xy+a            xy+a
 import     xy+a     xy+a    xy+a    xy+a     xy+a            xy+a

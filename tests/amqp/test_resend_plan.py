@@ -111,6 +111,32 @@ def test_parked_messages_do_not_block_the_letter_that_they_wait_for(broker, chan
         channel.basic_ack(method.delivery_tag)
 
 
+@pytest.mark.parametrize("verb", ["replay", "edit", "redrive"])
+@pytest.mark.parametrize("policy, arguments", [
+    ({"max_messages": 10}, {}), ({"max_bytes": 200}, {}), ({}, {"x-max-length": 10}),
+    ({}, {"x-max-length": 10, "x-overflow": "reject-publish"}), ({}, {"x-max-length-bytes": 200, "x-overflow": "reject-publish"})])
+def test_resent_messages_leave_half_of_a_limit_to_live_ones(broker, channel, queue, verb, policy, arguments):
+    work, body = f"{queue}.work", '{"fixed":true,"n":1}'
+    channel.queue_declare(work, durable=True, arguments=arguments)
+    broker.request("PATCH", f"/queues/{work}", policy)
+    for _ in range(12):
+        make_letter(channel, work, body)
+    if verb == "redrive":
+        path = f"/redrives/{resend(broker, verb, work, sample=0)['id']}"
+        eventually(lambda: "no_room" in [warning["code"] for warning in broker.request("GET", path)["warnings"]])
+    else:
+        paths = [f"/queues/{work}/messages/{letter['id']}/{verb}" for letter in letters(broker, work)]
+        options = {"payload": body} if verb == "edit" else {}
+        for path in paths[:5]:
+            broker.request("POST", path, options)
+        with pytest.raises(AssertionError, match=": 429 .*redrive job"):
+            broker.request("POST", paths[5], options)
+    assert 0 < depth(channel, work) <= 5
+    channel.confirm_delivery()
+    for _ in range(5):
+        channel.basic_publish("", work, body)  # raises if it is refused
+
+
 @pytest.mark.parametrize("reason", ["homeless", "too_large", "unpatchable"])
 def test_a_plan_skips_the_letters_that_its_job_skips(broker, channel, queue, reason):
     good, bad = f"{queue}.good", f"{queue}.bad"
@@ -131,7 +157,7 @@ def test_a_plan_skips_the_letters_that_its_job_skips(broker, channel, queue, rea
 
 
 @pytest.mark.parametrize("dry_run", [True, False])
-@pytest.mark.parametrize("verb, status", [("replay", 409), ("edit", 409), ("edit", 429)])
+@pytest.mark.parametrize("verb, status", [("replay", 409), ("edit", 409), ("replay", 429), ("edit", 429)])
 def test_a_dry_run_is_refused_like_the_run(broker, channel, queue, verb, status, dry_run):
     work = f"{queue}.work"
     channel.queue_declare(work, durable=True, arguments=leads_to(queue))

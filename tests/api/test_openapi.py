@@ -257,6 +257,7 @@ def provoke_letters(client, queue):
     yield one("post", m + "/replay", {}, mid=mid)  # 409: an edited copy is on its way
     queue.enqueue("full")
     yield one("post", m + "/edit", {"payload": "z", "force": True}, mid=mid)
+    yield one("post", m + "/replay", {"force": True}, mid=mid)
     queue.put(redrive_limit=1)
 
     yield one("get", "/dead", query=f"?queue={queue.name}")

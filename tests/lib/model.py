@@ -219,6 +219,10 @@ class Queue:
         m = self.find(mid)
         if m.status != "dead" or (m.redrives >= self.setting("redrive_limit", 3) and not force):
             raise Refused(409)
+        limit = self.setting("max_messages", 10**9)
+        resent = sum(other.redrives > 0 and other.status in ("pending", "processing") for other in self.messages.values())
+        if self.unfinished() >= limit or resent >= max(limit // 2, 1):
+            raise Refused(429)
         m.status, m.updated, m.retry_count = "pending", now, 0
         m.redrives += 1
         m.error = m.error_class = m.reason = m.died = m.available = m.retry_at = None

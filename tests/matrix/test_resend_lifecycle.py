@@ -23,7 +23,7 @@ SCRIPTS = ["ack", "fail", "timeout", *(f"{framework} {last}" for framework in RE
 DESTINATIONS = {
     "plain": {},
     "source of a DLQ": {"has_dlq": True},
-    "full": {"arguments": {"x-max-length": len(SCRIPTS)}, "live": len(SCRIPTS)},
+    "full": {"arguments": {"x-max-length": 2 * len(SCRIPTS)}, "live": 2 * len(SCRIPTS)},
     "ordered": {"policy": {"order": "park"}},
     "delay": {"is_delayed": True},
     "forwarding to a queue": {"subscriptions": 1},

@@ -174,6 +174,32 @@ static void send(struct broker_run *r, struct broker_message *x, struct broker_q
         take_settings(r, x, has_moved);
 }
 
+/* The engine decides how many messages the consumers take in their time to live. */
+static bool refuses_resend(struct broker_run *r, const struct broker_queue *to,
+                           const struct broker_message *x, uint64_t bytes) {
+    if (to->is_deleted)
+        return r->op->error == ERR_QUEUE_FULL;
+    uint64_t resent = 0, ready = 0, ready_bytes = 0;
+    for (const struct broker_message *y = r->b->messages; y < r->b->messages + r->b->message_count;
+         y++) {
+        if (y->queue != to->number || !broker_is_resent(y))
+            continue;
+        resent++;
+        ready += broker_is_ready(y);
+        ready_bytes += broker_is_ready(y) ? y->bytes : 0;
+    }
+    const struct broker_policy *policy;
+    const struct settings s = broker_settings(r->b, to, &policy);
+    const struct policy *p = &to->native.policy;
+    const bool is_ready_over_half = (s.length >= 0 && ready >= (uint64_t)s.length / 2) ||
+                                    (s.bytes >= 0 && ready_bytes + bytes > (uint64_t)s.bytes / 2);
+    const bool may_lack_time =
+        ready >= LIMIT_SAMPLE && (s.ttl_ms > 0 || p->ttl_ms > 0 || x->ttl_ms > 0);
+    return !broker_takes(r->b, to, bytes) || (ready > 0 && is_ready_over_half) ||
+           (resent > 0 && p->messages_max && resent >= p->messages_max / 2) ||
+           (may_lack_time && r->op->error == ERR_QUEUE_FULL);
+}
+
 enum err broker_replay(struct broker_run *r) {
     struct broker_queue *q;
     struct broker_message *x;
@@ -184,6 +210,8 @@ enum err broker_replay(struct broker_run *r) {
     if (e != OK)
         return e;
     struct broker_queue *to = way_of(r, q->number, x);
+    if (refuses_resend(r, to, x, x->bytes))
+        return ERR_QUEUE_FULL;
     if (!broker_bring_back(r, to) || r->op->error == ERR_DISK_FULL)
         return r->op->error;
     if (!release_copies(r, x) || !broker_frame(r))
@@ -253,7 +281,7 @@ enum err broker_edit(struct broker_run *r) {
     if (e == OK)
         e = may_go_again(r, q, x);
     struct broker_queue *to = e == OK ? way_of(r, q->number, x) : NULL;
-    if (e == OK && (to->is_deleted ? r->op->error == ERR_QUEUE_FULL : !broker_fits(r->b, to, 1)))
+    if (e == OK && refuses_resend(r, to, x, r->op->has_payload ? r->op->bytes : x->bytes))
         e = ERR_QUEUE_FULL;
     if (e == OK && !broker_bring_back(r, to))
         return r->op->error;

@@ -163,9 +163,9 @@ static void check_resend(struct world *w, const struct ledger_entry *letter,
     require(w, !is_job || letter->dead_seq <= job->fence, "L9: it died after its job began", m);
     require(w, !is_job || job->force || letter->redrive_count < policy_default().redrive_limit,
             "L9: above the redrive limit", m);
-    if (!is_job && m->id == letter->id) /* a replay may exceed the limits */
-        return;
     const struct effective_policy *p = policy_of(w, m->queue);
+    if (!is_job && m->id == letter->id && p->base.order == ORDER_PARK) /* it may end a stall */
+        return;
     uint64_t count = 0, ready = 0, bytes = m->bytes;
     FOR_ENTRIES(other, w->lifecycle->after) {
         const struct ledger_entry *old = find(&w->lifecycle->before, other->id);
@@ -181,7 +181,7 @@ static void check_resend(struct world *w, const struct ledger_entry *letter,
     const bool fits =
         (!p->base.messages_max || count < p->base.messages_max) &&
         (!p->base.bytes_max || bytes <= p->base.bytes_max || p->base.order == ORDER_PARK) &&
-        (!is_job || ready < p->ready.messages);
+        ((!is_job && p->ready.overflow == READY_DROP_OLDEST) || ready < p->ready.messages);
     const bool had_room = letter->queue == m->queue && letter->state != STATE_DEAD;
     require(w, had_room || fits, "L4: above the limit", m);
 }

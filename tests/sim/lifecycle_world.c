@@ -200,8 +200,7 @@ static void step_replay_or_edit(struct world *w) {
         is_copy_of_retry(m) || queues[m->owner].was_deleted ||
         (m->origin != NO_QUEUE && (m->origin != DELAY || w->lifecycle->has_died_in_delay[m->tag]) &&
          queues[m->origin].was_deleted);
-    if (!(is_edit && err == ERR_QUEUE_FULL) &&
-        !(may_be_gone && (err == ERR_NO_HOME || err == ERR_NO_QUEUE)))
+    if (err != ERR_QUEUE_FULL && !(may_be_gone && (err == ERR_NO_HOME || err == ERR_NO_QUEUE)))
         lifecycle_expect(w, "L3: resend", err);
     if (w->control == CONTROL_RESEND_EVICTS)
         publish_new(w, m->owner);

@@ -154,8 +154,31 @@ static void go_again(const struct model *m, struct model_message *x, int64_t now
     touch(x, now);
 }
 
+/* The engine decides how much room parked messages take, and how many messages the workers take in their time to live. */
+static bool refuses_resend(const struct run *r, const struct model_message *x, uint64_t bytes) {
+    const struct model *m = r->m;
+    const int to = model_way_of(m, r->op->queue, x);
+    const struct policy *p = &m->queues[to].policy;
+    uint64_t resent = 0, resent_bytes = 0;
+    bool has_parked = false;
+    for (const struct model_message *y = m->messages; y < m->messages + m->message_count; y++) {
+        if (y->queue != to || (y->state != STATE_PENDING && y->state != STATE_PROCESSING))
+            continue;
+        has_parked |= model_standing(m, y) == PARKED;
+        resent += y->trail.is_resent;
+        resent_bytes += y->trail.is_resent ? y->payload.bytes : 0;
+    }
+    const bool is_over_half = (p->messages_max && resent >= p->messages_max / 2) ||
+                              (p->bytes_max && resent_bytes + bytes > p->bytes_max / 2);
+    const bool lacks_room = queue_is_full(m, to, 1, bytes) || (resent > 0 && is_over_half);
+    const bool may_lack_time = resent >= LIMIT_SAMPLE && (p->ttl_ms > 0 || x->ttl_ms > 0);
+    return r->op->error == ERR_QUEUE_FULL ? lacks_room || may_lack_time : lacks_room && !has_parked;
+}
+
 void replay(struct run *r, struct outcome *ret) {
     struct model_message *x = letter_to_send(r, ret);
+    if (x && refuses_resend(r, x, x->payload.bytes))
+        ret->error = ERR_QUEUE_FULL;
     if (!x || !goes_on(r, ret))
         return;
     struct job_counts *c = job_leave(r->m, x);
@@ -212,10 +235,7 @@ void edit(struct run *r, struct outcome *ret) {
     const struct op_item *item = &op->items[0];
     uint32_t bytes = op->has_payload ? item->payload.bytes : x->payload.bytes;
     int to = model_way_of(m, op->queue, x);
-    bool has_parked = false; /* the engine decides how much room such messages take */
-    for (size_t i = 0; i < m->message_count && !has_parked; i++)
-        has_parked = m->messages[i].queue == to && model_standing(m, &m->messages[i]) == PARKED;
-    if (queue_is_full(m, to, 1, bytes) && (!has_parked || op->error == ERR_QUEUE_FULL))
+    if (refuses_resend(r, x, bytes))
         ret->error = ERR_QUEUE_FULL;
     if (!goes_on(r, ret))
         return;

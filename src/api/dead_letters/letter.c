@@ -99,12 +99,21 @@ static bool is_resendable(const struct message_view *m, bool force) {
     return span_equal_str(status, "not_returned") || (force && span_equal_str(status, "sent"));
 }
 
-static void refuse_copy(struct call *c, const struct edit *edit) {
+static void refuse_for_room(struct call *c, const struct edit *edit) {
     struct message_view m = {.payload = edit->payload};
     if (!edit->has_payload &&
         engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
         m.payload.n = 0;
-    call_refuse_full(c, 1, m.payload.n);
+    if (engine_small_limit(call_engine(c), c->queue, 1, m.payload.n).name != NULL) {
+        call_refuse_full(c, 1, m.payload.n);
+        return;
+    }
+    const struct problem full = problem_of(ERR_QUEUE_FULL);
+    reply_problem(&c->reply, full.status, full.title,
+                  "live messages need the remaining room or time to live; a redrive job waits for "
+                  "room, so select the letter with the filter id:%" PRIu64,
+                  c->id);
+    c->reply.retry_after_s = full.retry_after_s;
 }
 
 static void reply_dry_run(struct call *c, const struct edit *send, struct span preview) {
@@ -128,7 +137,7 @@ static bool check_send(struct call *c, const struct edit *send, bool is_dry_run,
     if (refusal)
         reply_problem(&c->reply, 409, "cannot be sent", "%s", refusal);
     else if (e == ERR_QUEUE_FULL)
-        refuse_copy(c, send);
+        refuse_for_room(c, send);
     else if (e != OK)
         refuse(c, e, verb);
     else if (is_dry_run)

@@ -13,6 +13,7 @@
 #include "engine/publish/vacate.h"
 #include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/jobs.h"
+#include "engine/redrive/jobs/pacing.h"
 #include "engine/redrive/sources/lanes.h"
 #include "engine/redrive/sources/outbound.h"
 #include "engine/redrive/sources/outbox_letter.h"
@@ -142,19 +143,58 @@ static bool is_within_share(const struct record_job *job, const struct queue *q)
     return job->counts.open == 0 || job->counts.open < max / JOB_SHARE_DIVISOR || is_stalled(q);
 }
 
-/* A replay may exceed every limit, and an edit the limit of ready messages. Neither evicts a message (state/noted.c). */
-static enum resend_verdict check_capacity(const struct resend_plan *p, uint64_t bytes) {
+/* Resent messages may use half of each limit, and the first of them all that is free. */
+static bool leaves_room_for_live(const struct queue *q, uint64_t bytes) {
+    if (is_stalled(q))
+        return true;
+    const struct policy *limit = &q->effective.base;
+    const uint64_t count = q->resent - q->parked_resent;
+    const bool has_unfinished_half =
+        (!limit->messages_max || count < limit->messages_max / 2) &&
+        (!limit->bytes_max || q->resent_bytes + bytes <= limit->bytes_max / 2);
+    const bool has_ready_half = ready_limit_allows(&q->effective.ready, 2 * (q->ready_resent + 1),
+                                                   2 * (q->ready_resent_bytes + bytes));
+    return (count == 0 || has_unfinished_half) && (q->ready_resent == 0 || has_ready_half);
+}
+
+/* A replayed letter keeps its place, so live messages wait for it. Beyond a sample's worth, all must be taken in half the time to live. */
+static bool leaves_time_for_live(struct engine *e, struct resend_plan *p) {
+    const struct queue *q = p->to;
+    if (q->ready_resent < LIMIT_SAMPLE || !queue_role_of(&e->st, q).has_workers)
+        return true;
+    const int64_t ttls_ms[] = {q->effective.base.ttl_ms, q->effective.ttl_max_ms,
+                               stored_letter(e, p)->ttl_ms};
+    const int64_t drain_ms = pacing_drain_ms(q, q->ready + 1);
+    for (size_t i = 0; i < sizeof ttls_ms / sizeof *ttls_ms; i++)
+        if (ttls_ms[i] > 0 && drain_ms > ttls_ms[i] / 2)
+            return false;
+    return true;
+}
+
+/* A replay or an edit cannot wait, so it may exceed a limit that drops the oldest message. It evicts none (state/noted.c). */
+static bool has_room_for_one(struct engine *e, struct resend_plan *p, uint64_t bytes) {
+    const struct queue *q = p->to;
+    if (!p->is_copy && is_stalled(q))
+        return true;
+    const bool may_exceed_length = q->effective.ready.overflow == READY_DROP_OLDEST;
+    return has_unfinished_room(q, bytes) &&
+           (may_exceed_length || queue_length_allows(q, 1, bytes)) &&
+           leaves_room_for_live(q, bytes) && leaves_time_for_live(e, p);
+}
+
+static enum resend_verdict check_capacity(struct engine *e, struct resend_plan *p, uint64_t bytes) {
     const struct queue *q = p->to;
     const struct record_job *job = p->request.job;
     if (!job)
-        return !p->is_copy || has_unfinished_room(q, bytes) ? RESEND_OK : RESEND_NO_ROOM;
+        return has_room_for_one(e, p, bytes) ? RESEND_OK : RESEND_NO_ROOM;
     const struct ready_limit *ready = &q->effective.ready;
     const uint64_t bytes_max = q->effective.base.bytes_max;
     if ((bytes_max && bytes > bytes_max) || !ready_limit_allows(ready, 1, bytes))
         return RESEND_NEVER_FITS;
     const bool is_counted = !p->is_move && p->slot->state == STATE_PENDING;
     const bool fits =
-        is_counted || (has_unfinished_room(q, bytes) && queue_length_allows(q, 1, bytes));
+        is_counted || (has_unfinished_room(q, bytes) && queue_length_allows(q, 1, bytes) &&
+                       leaves_room_for_live(q, bytes));
     return p->request.is_dry_run || (fits && is_within_share(job, q)) ? RESEND_OK : RESEND_NO_ROOM;
 }
 
@@ -260,7 +300,7 @@ static enum resend_verdict plan_edit(struct engine *e, struct resend_plan *p,
     if (m->damaged_at || m->headers.n > LIMIT_HEADERS_OF_AMQP ||
         message_bytes(m) + COPY_FRAME_ROOM > log_frame_bytes_max(e->log))
         return RESEND_BAD_COPY;
-    return p->is_copy ? check_capacity(p, m->payload.n) : RESEND_OK;
+    return p->is_copy ? check_capacity(e, p, m->payload.n) : RESEND_OK;
 }
 
 static enum resend_verdict plan_patch(struct engine *e, struct resend_plan *p) {
@@ -349,7 +389,7 @@ enum resend_verdict resend_plan(struct engine *e, const struct slot *s, int64_t 
     if (verdict == RESEND_OK)
         verdict = choose_destination(e, p);
     if (verdict == RESEND_OK) /* the size of a copy is not known yet */
-        verdict = check_capacity(p, p->is_copy ? 0 : s->payload_bytes);
+        verdict = check_capacity(e, p, p->is_copy ? 0 : s->payload_bytes);
     if (verdict != RESEND_OK)
         return verdict;
     if (request->edit)

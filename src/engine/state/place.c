@@ -249,6 +249,7 @@ static bool is_resent(const struct engine_state *st, const struct slot *s) {
 
 static void count_resent(struct engine_state *st, struct queue *q, const struct slot *s, int n) {
     q->resent += s->is_resent ? (uint64_t)n : 0;
+    q->resent_bytes += s->is_resent ? (uint64_t)n * s->payload_bytes : 0;
     if (slot_set(s) == SET_PROCESSING && slot_is_followed(st, s))
         st->resent_in_flight += (uint64_t)n;
 }

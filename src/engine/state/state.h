@@ -390,7 +390,7 @@ struct queue {
     bool has_resent_letters;        /* it is a DLQ from which letters were resent; not durable */
     bool has_departed_letters;      /* any letter was resent to another queue; not durable */
     uint64_t moved_letters;         /* pending: they died in another queue */
-    uint64_t resent;                /* slots with is_resent */
+    uint64_t resent, resent_bytes;  /* slots with is_resent */
     uint64_t unsent;                /* the size of SET_UNSENT */
     uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
     uint32_t timer;                 /* when upkeep is due */

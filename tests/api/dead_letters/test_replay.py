@@ -129,9 +129,34 @@ def test_a_limit_of_zero_forbids_all_but_force(queue):
     queue.replay(d, force=True)
 
 
-def test_a_replay_needs_no_room(queue):
+def test_a_replay_needs_room(queue):
     queue.put(max_messages=1)
     d = queue.dead()
     queue.enqueue("y")
+    assert f"id:{d['id']}" in queue.replay(d, force=True, expect=429)["detail"]
+    assert queue.read(d)["status"] == "dead"
+    queue.succeed(queue.claim())
     queue.replay(d)
-    assert queue.counts()["pending"] == 2
+
+
+@pytest.mark.parametrize("work_seconds, ttl, accepted", [(2, 100, 32), (2, 25, 10), (1, 3600, 60)])
+def test_replays_leave_time_for_live_messages(queue, work_seconds, ttl, accepted):
+    """The estimate of an attempt is the middle of its power of two: 1.5 s for 2 s."""
+    now = 0
+    letters = []
+    for _ in range(60):
+        queue.enqueue("x", ttl_seconds=ttl, now=at(now))
+        claimed = queue.claim(now=at(now))
+        now += work_seconds
+        letters.append(queue.fail(claimed, permanent=True, now=at(now)))
+    queue.put(ttl_seconds=ttl)
+    for letter in letters[:accepted]:
+        queue.replay(letter, now=at(now))
+    for letter in letters[accepted:]:
+        queue.replay(letter, now=at(now), expect=429)
+    queue.enqueue("live", now=at(now))
+    for _ in range(accepted + 1):
+        claimed = queue.claim(now=at(now))
+        now += work_seconds
+        queue.succeed(claimed, now=at(now))
+    assert claimed["payload"] == "live"

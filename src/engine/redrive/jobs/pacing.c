@@ -289,6 +289,13 @@ int64_t pacing_backlog_ms(const struct queue *q, uint64_t count, bool persists) 
     return MAX((int64_t)ms, time_at_rate_ms(deliveries, q->effective.base.rate_milli));
 }
 
+int64_t pacing_drain_ms(const struct queue *q, uint64_t count) {
+    const double attempt_ms = mean_attempt_ms(q->guard);
+    const double ms = (double)count * (attempt_ms > 0 ? attempt_ms : 1000) /
+                      (double)MAX(q->count[STATE_PROCESSING], 1);
+    return MAX((int64_t)ms, time_at_rate_ms(count, q->effective.base.rate_milli));
+}
+
 static bool has_delayed_letter(const struct engine_state *st, const struct job *j,
                                const struct queue *q) {
     uint32_t i = set_first(st, q, SET_WAITING);

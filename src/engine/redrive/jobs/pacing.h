@@ -52,3 +52,5 @@ int64_t pacing_round_ms(const struct queue *q);
 /* The time that the queue's consumers need for `count` letters behind their live backlog; 0 without one, or if it is unknown.
  * `persists`: new messages keep refilling the backlog. */
 int64_t pacing_backlog_ms(const struct queue *q, uint64_t count, bool persists);
+/* The time that they need for `count` ready messages. An attempt of unknown duration counts as one second. */
+int64_t pacing_drain_ms(const struct queue *q, uint64_t count);
