@@ -353,9 +353,10 @@ struct job_new {
     enum discard_reason why; /* discard */
 };
 
-/* Of a plan with `to`. */
+/* Of a plan. */
 struct job_ambiguity {
-    uint64_t letters;          /* whose candidates include another queue */
+    uint64_t letters;          /* that it sends, although their candidates include another queue */
+    uint64_t skipped;          /* ambiguous letters that it does not send */
     bool mixes_handlers;       /* collected letters of several handlers go to one destination */
     uint64_t sent_twice;       /* letters that repeat the message of another subscriber's letter */
     const struct span *others; /* the other candidates and origins */
@@ -388,6 +389,7 @@ struct job_warnings {
     uint64_t duplicates;         /* a plan: engine/redrive/jobs/duplicates.h */
     uint64_t equal_contents;     /* as in struct job_sending */
     struct job_ambiguity ambiguity;
+    struct span lost_address, foreign_address; /* a plan: see engine/redrive/jobs/address.h */
 };
 
 struct job_version {

@@ -184,6 +184,7 @@ core_sources += files(
   'publish/topic_keys.c',
   'publish/transaction.c',
   'publish/vacate.c',
+  'redrive/jobs/address.c',
   'redrive/jobs/ambiguity.c',
   'redrive/jobs/cancel.c',
   'redrive/jobs/control.c',

@@ -86,10 +86,87 @@ def test_a_letter_names_its_candidates_and_they_report_it(app, headers):
         assert "2 dead letters of ambiguous origin" in said.stderr and "nixie groups errors" in said.stderr and " no " not in said.stderr
         other = app.cli(*command, "work")
         assert "ambiguous" not in other.stderr and other.returncode == said.returncode
-    assert app.ambiguity("--all", "--to", "orders") == [(["audit"], 1)]
-    assert "1 message would be sent twice" in app.cli("redrive", "errors", "--all", "--to", "orders", "--yes", "--no-wait").stderr
+    for options, status in ([], 3), (["--to", "orders"], 5), (["--to", "orders", "--no-wait"], 5):
+        said = app.cli("redrive", "errors", "--all", "--yes", *options)
+        assert said.returncode == status and "2 of these letters are ambiguous" in said.stderr and "error_mapping" in said.stderr
+    assert app.shop.redrive("errors", to="orders")()["skipped_by"] == {"no_origin": 2}
+    forced = "--all", "--to", "orders", "--force"
+    assert app.ambiguity(*forced) == [(["audit"], 1)]
+    assert "1 message would be sent twice" in app.cli("redrive", "errors", *forced, "--yes", "--no-wait").stderr
     eventually(lambda: app.api.get("/queues/audit/ambiguous").json["ambiguous_letters"] == [])
     assert "candidate_queues" not in app.must("ls", "orders")
+
+
+def test_only_a_selection_that_tells_the_subscribers_apart_is_a_choice(app):
+    app.both_fail(lambda _: None)
+    [cause] = app.causes().values()
+    for selection in "group:" + cause["key"], "reason:rejected":
+        assert app.shop.redrive("errors", filter=selection, to="orders")()["skipped_by"] == {"no_origin": 2}
+    for letter, queue in zip(app.api.letters(), HANDLERS.values(), strict=True):
+        assert app.shop.redrive("errors", filter=f"id:{letter['id']}", to=queue)()["sent"] == 1
+
+
+def overtaken(app, headers=None, to="errors", exchange="events"):
+    """The consumer of audit has acknowledged the order, and that of orders holds it. Returns the origin and the candidates."""
+    app.shop.publish(None, "", ORDER, exchange="events")
+    app.get("audit", auto_ack=True)
+    if not exchange:
+        app.get("orders", auto_ack=True)
+        app.shop.publish(None, "orders", ORDER)
+    app.get("orders")
+    app.park(headers, to=to)
+    [letter] = app.api.letters()
+    return letter.get("source_queue"), sorted(letter.get("candidate_queues", []))
+
+
+@pytest.mark.parametrize("headers", [None, watermill("record"), spring("events", "")], ids=["none", "watermill", "spring"])
+def test_the_only_message_in_flight_may_be_another_subscribers(app, headers):
+    assert overtaken(app, headers) == (None, ["audit", "orders"])
+
+
+@pytest.mark.parametrize("name", ["orders.failed", "failed.orders"])
+def test_an_error_queue_that_is_named_after_a_subscriber_is_not_shared(app, name):
+    app.api.queue(name).put(error_queue=True)
+    assert overtaken(app, to=name) == ("orders", [])
+
+
+def test_allow_from_shows_that_an_error_queue_is_not_shared(app):
+    app.set("errors", allow_from=["orders"])
+    assert overtaken(app) == ("orders", [])
+
+
+def test_a_message_that_no_other_subscriber_received_is_not_ambiguous(app):
+    assert overtaken(app, exchange="") == ("orders", [])
+
+
+def test_the_plan_says_when_a_consumer_will_see_another_address(app):
+    def warning(queue, *options):
+        return app.plan(queue, *options).get("address", "")
+
+    app.park(spring("events", "paid") | {"x-death": [{"queue": "orders", "reason": "rejected", "count": 1}]})
+    assert warning("orders") == warning("orders", "--to", "audit") == ""
+    assert "default exchange" in warning("orders", "--to", "work")
+    app.channel.queue_unbind("orders", "events")
+    assert "default exchange" in warning("orders")
+    app.shop.redrive("orders")
+    assert app.get("orders")[0].exchange == ""
+
+    app.shop.publish(None, "", ORDER, exchange="events")
+    app.reject("audit")
+    eventually(app.shop.audit.letters)
+    assert warning("audit") == ""
+    assert "do not lead to that queue" in warning("audit", "--to", "orders")
+    app.shop.redrive("audit", to="orders")
+    assert app.get("orders")[0].exchange == "events"
+
+
+@pytest.mark.parametrize("is_matched", [True, False])
+def test_the_plan_says_when_a_parked_letters_address_is_unknown(app, is_matched):
+    app.shop.publish(None, "", ORDER, exchange="events")
+    app.move("orders", "errors", acks_first=not is_matched)
+    assert ("address" in app.plan("errors", "--to", "orders")) != is_matched
+    app.shop.redrive("errors", to="orders")
+    assert app.get("orders")[0].exchange == ("events" if is_matched else "")
 
 
 def test_a_cause_with_mixed_candidates_is_counted_by_letter(app):
@@ -115,7 +192,7 @@ def test_each_handler_has_its_own_cause(app):
     app.must("regroup", "errors")
     causes = app.causes()
     assert len(causes) == 2
-    assert app.ambiguity("--all", "--to", "orders") == [(["audit"], 3)]
+    assert app.ambiguity("--all", "--to", "orders", "--force") == [(["audit"], 3)]
     for handler, queue in HANDLERS.items():
         selection = "group:" + causes[f"[header.handler_poisoned={handler}] database is down"]["key"]
         assert app.ambiguity(selection, "--to", queue)[0][1] == 0
@@ -124,7 +201,7 @@ def test_each_handler_has_its_own_cause(app):
 
 def test_once_keeps_the_letters_of_both_subscribers(app):
     app.both_fail(lambda handler: {"x-retries": len(handler)})
-    assert "same_failure" not in app.plan("errors", "--to", "orders", "--once")
+    assert "same_failure" not in app.plan("errors", "--to", "orders", "--once", "--force")
 
 
 def test_adopted_letters_have_candidates_and_their_masks(app):

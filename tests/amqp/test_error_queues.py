@@ -84,7 +84,7 @@ def test_an_ambiguous_origin_is_not_guessed(shop):
 @pytest.mark.parametrize("exchange, address", [("events", ("events", "paid")), ("missing", ("", "orders"))])
 def test_after_a_redrive_to_a_named_queue_the_origin_is_known(shop, exchange, address):
     shop.publish(spring(exchange, "paid"))
-    job = shop.redrive("errors", to="orders")
+    job = shop.redrive("errors", to="orders", force=exchange == "events")
     method, headers, body = shop.receive()
     assert (method.exchange, method.routing_key) == address
     shop.publish({**headers, **spring(*address)}, body=body)

@@ -49,7 +49,8 @@ def test_an_origin_that_is_unknown_or_ambiguous_needs_to(lot):
     assert lot.shop.orders.letters() == lot.shop.audit.letters() == []
     refused = lot.cli("redrive", "errors", "--all", "--yes")
     assert refused.returncode != 0 and "--to" in refused.stderr
-    assert lot.shop.redrive("errors", to="orders")()["sent"] == 1
+    assert lot.shop.redrive("errors", to="orders")()["sent"] == 0
+    assert lot.shop.redrive("errors", to="orders", force=True)()["sent"] == 1
 
 
 def test_a_listener_on_the_dlq_parks_a_letter_of_its_origin(lot):

@@ -48,7 +48,7 @@ def test_each_failed_handler_runs_once(tmp_path, program, receiver, redrive):  #
             eventually(lambda: receiver.got, 120)
             assert "database is down" in receiver.got[0][1].decode()
             assert "see nixie groups poison" in run("groups", "orders_billing", env=env).stderr
-            plan = json.loads(run("redrive", "poison", "--all", "--to", "orders_billing", "--dry-run", env=env).stdout)
+            plan = json.loads(run("redrive", "poison", "--all", "--to", "orders_billing", "--force", "--dry-run", env=env).stdout)
             assert (plan["warnings"][0]["candidate_queues"], plan["warnings"][0]["sent_twice"]) == (["orders_mail"], COUNT // 2)
             fixed.touch()
             redrive(client, env)

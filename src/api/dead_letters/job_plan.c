@@ -148,9 +148,10 @@ static void put_related(const struct job_outlook *outlook, struct json_writer *w
 }
 
 /* A job compares `max_count` with its selection, and skips these letters only when their turn comes. */
-static uint64_t count_after_selection(const struct job_counts *c) {
-    return c->remaining + c->skipped[SKIP_HOMELESS] + c->skipped[SKIP_NO_ORIGIN] +
-           c->skipped[SKIP_TOO_LARGE] + c->skipped[SKIP_UNPATCHABLE];
+static uint64_t count_after_selection(const struct job_view *plan) {
+    const struct job_counts *c = &plan->counts;
+    return c->remaining + c->skipped[SKIP_HOMELESS] + c->skipped[SKIP_TOO_LARGE] +
+           c->skipped[SKIP_UNPATCHABLE] + (plan->to.n == 0 ? c->skipped[SKIP_NO_ORIGIN] : 0);
 }
 
 /* False while a letter is being prefetched. */
@@ -199,7 +200,7 @@ static bool go_on(struct work *work) {
     json_begin(&w, '{');
     view_flag(&w, "dry_run", true);
     view_flag(&w, "complete", true);
-    view_number(&w, "max_count", count_after_selection(&outlook.job.counts));
+    view_number(&w, "max_count", count_after_selection(&outlook.job));
     view_job(&outlook.job, SHOWN_PLAN, &w);
     put_related(&outlook, &w);
     if (p->ambiguous_count > 0)

@@ -162,17 +162,26 @@ static void put_content_warnings(const struct job_view *j, struct json_writer *w
 }
 
 static void add_other_origins(const struct job_ambiguity *a, struct buf *text) {
-    buf_add_str(text, "these letters may have failed in ");
+    if (a->skipped > 0)
+        buf_printf(text, "%s of these letters %s ambiguous and will be skipped: they",
+                   number_grouped(a->skipped).text, a->skipped == 1 ? "is" : "are");
+    else
+        buf_add_str(text, "these letters");
+    buf_add_str(text, " may have failed in ");
     for (size_t i = 0; i < a->other_count; i++) {
         buf_add_str(text, i > 0 ? " or " : "");
         buf_add_span(text, a->others[i]);
     }
     buf_add_str(text, a->other_count > 0 ? "" : "another queue");
-    buf_add_str(text, " instead: select those of one subscriber, or declare error_mapping");
+    buf_add_str(text,
+                a->skipped > 0
+                    ? "; declare the error queue's error_mapping (see nixie doctor), or use --to "
+                      "with the cause of one handler, with id:ID, or with --force"
+                    : " instead: select those of one subscriber, or declare error_mapping");
 }
 
 static void put_ambiguity(const struct job_ambiguity *a, struct json_writer *w) {
-    if (a->letters + a->sent_twice == 0 && !a->mixes_handlers)
+    if (a->letters + a->skipped + a->sent_twice == 0 && !a->mixes_handlers)
         return;
     struct buf text = {.max = SIZE_MAX};
     if (a->sent_twice > 0)
@@ -191,6 +200,22 @@ static void put_ambiguity(const struct job_ambiguity *a, struct json_writer *w) 
     view_number(w, "sent_twice", a->sent_twice);
     json_end(w, '}');
     buf_release(&text);
+}
+
+static void put_address_warnings(const struct job_warnings *warnings, struct json_writer *w) {
+    const struct span lost = warnings->lost_address, foreign = warnings->foreign_address;
+    if (lost.n > 0)
+        put_warning(
+            w, "address",
+            "AMQP consumers of %.*s will see some letters with the default exchange and the queue's name as the "
+            "routing key, because the original ones are unknown or do not lead there",
+            (int)lost.n, (const char *)lost.p);
+    if (foreign.n > 0)
+        put_warning(
+            w, "address",
+            "AMQP consumers of %.*s will see some letters with their original exchange and routing key, which "
+            "do not lead to that queue",
+            (int)foreign.n, (const char *)foreign.p);
 }
 
 void view_warnings(const struct job_view *j, struct json_writer *w) {
@@ -214,6 +239,7 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
     put_ambiguity(&warnings->ambiguity, w);
     put_broker_warnings(j, w);
     put_content_warnings(j, w);
+    put_address_warnings(warnings, w);
     if (warnings->is_paused)
         put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
     if (warnings->is_breaker_open)

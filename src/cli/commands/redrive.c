@@ -142,7 +142,7 @@ static const struct option_spec options[] = {
     {.name = "force",
      .flag = &given.force,
      .help =
-         "include letters that were edited, have reached the redrive limit, or go to a compacted topic"},
+         "include letters that were edited, are ambiguous, are at the redrive limit, or go to a compacted topic"},
     {.name = "clear-deaths", .flag = &given.clear_deaths, .help = "reset the x-death header"},
     PATCH_OPTION_SET(given.patch_args),
     PATCH_OPTION_REMOVE(given.patch_args),

@@ -153,7 +153,7 @@ static void add_skip_row(const struct json *plan, struct buf *out) {
     begin_row("skipped", out);
     buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
     job_add_skips(plan, out);
-    if (job_number(json_get(plan, "skipped_by"), "no_origin") > 0)
+    if (job_number(json_get(plan, "skipped_by"), "no_origin") > 0 && reply_text(plan, "to").n == 0)
         buf_add_str(out, "; name a destination with --to QUEUE");
     buf_add_byte(out, '\n');
 }
@@ -381,7 +381,9 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     b->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     b->ages_from_ms = reply_number(r->reply, "ages_from_ms", OPTION_NOT_GIVEN);
     code = check_count(b, cli, r->reply);
-    if (code >= 0 && json_get(json_get(r->reply, "skipped_by"), "unsendable") != NULL)
+    const struct json *skips = json_get(r->reply, "skipped_by");
+    if (code >= 0 &&
+        (json_get(skips, "unsendable") != NULL || json_get(skips, "no_origin") != NULL))
         warnings_say(warnings, cli, r->reply); /* they give the reason */
     if (code == CLI_NOT_FOUND && b->planned == 0)
         subject_suggest_class(&b->subject, r);

@@ -56,7 +56,7 @@ static bool is_plan_only(const struct json *warning) {
            span_equal_str(code, "unsendable") || span_equal_str(code, "possible_duplicate") ||
            span_equal_str(code, "temporary_queue") || span_equal_str(code, "chord") ||
            span_equal_str(code, "retry_counter") || span_equal_str(code, "same_failure") ||
-           span_equal_str(code, "ambiguous_origin");
+           span_equal_str(code, "ambiguous_origin") || span_equal_str(code, "address");
 }
 
 static void copy_escaped(struct span raw, char ret[static WARNING_SIZE]) {

@@ -1,5 +1,6 @@
 #include "engine/publish/parked_origin.h"
 
+#include "engine/delivery/reports/error_report.h"
 #include "engine/delivery/successor.h"
 #include "engine/inspect/late_failure.h"
 #include "engine/inspect/mask_scope.h"
@@ -12,6 +13,7 @@
 #include "model/scope.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <sys/param.h>
 
 void error_queue_read(const struct queue *q, const struct record_message *m,
@@ -40,24 +42,22 @@ static struct span scoped_like(struct engine *e, const struct queue *q, struct s
                                                              : (struct span){0};
 }
 
-/* The queues that the message's routing key leads to now from this exchange. None if the exchange picks one at random. */
-static const struct routes *route_original(struct engine *e, int64_t now, const struct queue *q,
-                                           const struct republished *r, struct span exchange) {
+/* The queues to which the exchange of `address`, in the vhost of `q`, routes `m` now. None if it picks one at random. */
+static const struct routes *route_address(struct engine *e, int64_t now, const struct queue *q,
+                                          const struct message_new *m,
+                                          const struct envelope *address) {
     struct routes *routes = e->routed;
     routes->n = 0;
-    const struct span name = scoped_like(e, q, exchange);
+    const struct span name = scoped_like(e, q, address->exchange);
     struct exchange *x = name.n > 0 ? exchange_by_name(&e->st, name) : NULL;
     if (x == NULL)
         return routes;
-    struct envelope v;
-    enum err err = envelope_unpack(r->message.envelope, &v);
-    assert(err == OK);
-    const struct message_keys keys = {.keys = &r->routing_key,
-                                      .count = 1,
-                                      .headers = r->message.headers,
-                                      .deaths = &v,
+    const struct message_keys keys = {.keys = address->keys,
+                                      .count = address->key_count,
+                                      .headers = m->headers,
+                                      .deaths = address,
                                       .is_dead_letter = true,
-                                      .message = &r->message,
+                                      .message = m,
                                       .now = now,
                                       .skips_actions = true,
                                       .rule_steps_end = routes->rule_steps + RULE_STEPS_MAX};
@@ -67,6 +67,32 @@ static const struct routes *route_original(struct engine *e, int64_t now, const 
         is_certain &= routes->exchanges[i]->image.type != EXCHANGE_LOCAL_RANDOM;
     routes->n = is_certain ? routes->n : 0;
     return routes;
+}
+
+/* By the routing key that a framework has recorded. */
+static const struct routes *route_original(struct engine *e, int64_t now, const struct queue *q,
+                                           const struct republished *r, struct span exchange) {
+    struct envelope v;
+    enum err err = envelope_unpack(r->message.envelope, &v);
+    assert(err == OK);
+    v.exchange = exchange;
+    v.keys[0] = r->routing_key;
+    v.key_count = 1;
+    v.bcc_count = 0;
+    return route_address(e, now, q, &r->message, &v);
+}
+
+/* By the address in the envelope of `m`, whose payload may be unread. */
+static const struct routes *route_stored(struct engine *e, int64_t now, const struct queue *q,
+                                         const struct record_message *m) {
+    const struct message_new content = {.payload = m->payload.p != NULL ? m->payload : span_str(""),
+                                        .headers = m->headers,
+                                        .key = m->key,
+                                        .envelope = m->envelope};
+    struct envelope v;
+    if (envelope_unpack(m->envelope, &v) != OK)
+        envelope_init(&v);
+    return route_address(e, now, q, &content, &v);
 }
 
 static bool is_routed_to(const struct routes *routes, const struct queue *q) {
@@ -79,6 +105,10 @@ static bool is_routed_to(const struct routes *routes, const struct queue *q) {
 bool error_queue_routes_to(struct engine *e, const struct queue *q, const struct republished *r,
                            const struct queue *to) {
     return is_routed_to(route_original(e, 0, q, r, r->exchange), to);
+}
+
+bool message_routes_to(struct engine *e, const struct record_message *m, const struct queue *to) {
+    return is_routed_to(route_stored(e, 0, to, m), to);
 }
 
 /* The message that a redrive sent with this mark, if a consumer has received it. */
@@ -210,6 +240,53 @@ static struct queue *break_tie(struct arriving *a, const struct routed_origin *r
     return routed->consumed != NULL ? routed->consumed : listed;
 }
 
+/* The length of the name of `q` if it is a run of whole words in the name of `lot`, as in "orders.dlq" or "error.orders"; otherwise 0. */
+static size_t length_in_name(const struct queue *lot, const struct queue *q) {
+    struct span vhost, text, name;
+    scope_split(queue_name(lot), &vhost, &text);
+    scope_split(queue_name(q), &vhost, &name);
+    for (size_t start = 0, end = name.n; end <= text.n; start++, end++)
+        if ((start == 0 || !isalnum(text.p[start - 1])) &&
+            (end == text.n || !isalnum(text.p[end])) &&
+            span_equal(span_of(text.p + start, name.n), name))
+            return name.n;
+    return 0;
+}
+
+/* True if more than equal content shows that the message in flight has failed. */
+static bool is_match_confirmed(struct arriving *a) {
+    struct engine *e = a->engine;
+    struct record_event report;
+    return a->holds_original || a->copied_from == a->died_in || a->copied_from == a->named ||
+           slot_is_followed(&e->st, a->copied) ||
+           (slot_extra(&e->st, a->copied)->error != 0 &&
+            error_find_specific(e, a->copied, false, &report));
+}
+
+/* Another subscriber may have received the same message, and acknowledged it before its copy arrived. Adds those that may use this error
+ * queue to the candidates, and returns true if there are any. */
+static bool add_other_subscribers(struct arriving *a) {
+    struct engine *e = a->engine;
+    struct record_message original;
+    read_message_head(e, a->copied, &e->message, &original);
+    original.payload = a->record.payload;
+    const struct routes *routes = route_stored(e, a->now, a->copied_from, &original);
+    const size_t own_length = length_in_name(a->queue, a->copied_from);
+    bool has_others = false;
+    for (size_t i = 0; i < routes->n; i++) {
+        const struct queue *q = routes->queues[i];
+        const bool uses_other_lot = (q->parking_lot != 0 && q->parking_lot != a->queue->number) ||
+                                    length_in_name(a->queue, q) < own_length;
+        if (q == a->copied_from || uses_other_lot || !republish_may_be_origin(a->queue, q) ||
+            !is_listed(a, q) || !queue_role_of(&e->st, q).has_workers || !arriving_may_write(a, q))
+            continue;
+        add_masks(a, q);
+        candidates_add(&a->candidates, q->number);
+        has_others = true;
+    }
+    return has_others;
+}
+
 /* The queue that the evidence shows, even if `allow_from` omits it. */
 static struct queue *find_origin(struct arriving *a) {
     const struct republished *r = &a->failure;
@@ -224,6 +301,9 @@ static struct queue *find_origin(struct arriving *a) {
         r->is_failure ? find_routed_origin(a, named) : (struct routed_origin){0};
     /* The error queue's name and the publisher contradict each other. */
     if (routed.is_by_name && a->holds_original && a->copied_from != NULL && a->copied_from != named)
+        return NULL;
+    if (routed.origin == NULL && a->copied_from != NULL && !is_match_confirmed(a) &&
+        add_other_subscribers(a))
         return NULL;
     struct queue *origin = routed.origin != NULL ? routed.origin : a->copied_from;
     if (origin == NULL)

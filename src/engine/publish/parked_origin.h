@@ -49,3 +49,5 @@ struct attempt_marks error_queue_marks(struct republished *r);
 /* True if the original exchange and routing key of such a message lead to `to` now. */
 bool error_queue_routes_to(struct engine *e, const struct queue *q, const struct republished *r,
                            const struct queue *to);
+/* The same for the address in the envelope of `m`, whose payload may be unread. False for the default exchange. */
+bool message_routes_to(struct engine *e, const struct record_message *m, const struct queue *to);

@@ -9,14 +9,52 @@
 
 #define KEYS_MAX 300000 /* a letter takes up to two */
 
+static void read_failure(const struct engine *e, const struct slot *s,
+                         const struct record_message *m, struct republished *ret) {
+    struct record_message readable = *m;
+    if (m->payload.p == NULL) /* a large payload is compared by its size */
+        readable.payload = span_of(&m->payload.n, sizeof m->payload.n);
+    error_queue_read(queue_at(&e->st, s->queue), &readable, ret);
+}
+
+bool ambiguity_is_guess(struct engine *e, const struct slot *s, const struct record_job *job,
+                        const struct filter *filter) {
+    uint64_t ids[FILTER_TERMS_MAX];
+    if (job->to == 0 || job->force || !letter_was_parked(e, s) ||
+        (filter != NULL && filter_ids(filter, ids, FILTER_TERMS_MAX) != FILTER_ANY_IDS))
+        return false;
+    struct record_message m;
+    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
+    const struct candidates candidates = candidates_read(m.trail);
+    if (candidates.count < 2 || !candidates_contain(&candidates, job->to))
+        return false;
+    /* Each handler has its own causes, unless a user's rule has formed them. */
+    if (filter == NULL || !filter_has(filter, WORD_GROUP) ||
+        group_at(&e->st, slot_letter(&e->st, s)->group)->image.is_explicit)
+        return true;
+    struct republished r;
+    read_failure(e, s, &m, &r);
+    const bool names_handler = r.handler.n > 0;
+    republished_release(&r);
+    return !names_handler;
+}
+
+void ambiguity_add_skipped(struct engine *e, struct ambiguity *a, const struct slot *s) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    const struct candidates candidates = candidates_read(m.trail);
+    if (candidates.count < 2)
+        return;
+    a->skipped++;
+    for (size_t i = 0; i < candidates.count; i++)
+        candidates_add(&a->others, candidates.queues[i]);
+}
+
 /* Equal letters of one subscriber are different messages. Its handler identifies it, or else the letter's origin. */
 static struct failure_key read_key(const struct engine *e, const struct slot *s,
                                    const struct record_message *m, bool is_ambiguous) {
     struct republished r;
-    struct record_message readable = *m;
-    if (m->payload.p == NULL) /* a large payload is compared by its size */
-        readable.payload = span_of(&m->payload.n, sizeof m->payload.n);
-    error_queue_read(queue_at(&e->st, s->queue), &readable, &r);
+    read_failure(e, s, m, &r);
     const struct attempt_marks marks = error_queue_marks(&r);
     struct span subscriber = r.handler;
     if (subscriber.n == 0)
@@ -79,6 +117,7 @@ uint64_t ambiguity_add_collected(struct engine *e, struct ambiguity *a, const st
 
 struct job_ambiguity ambiguity_view(const struct engine *e, struct ambiguity *a) {
     return (struct job_ambiguity){.letters = a->letters,
+                                  .skipped = a->skipped,
                                   .mixes_handlers = a->mixes_handlers,
                                   .sent_twice = a->sent_twice,
                                   .others = a->names,

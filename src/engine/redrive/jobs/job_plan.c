@@ -107,6 +107,7 @@ static void plan_resend(struct job_plan *p, const struct slot *s, const struct l
         check_cause(p, s, l);
         if (request.to)
             ambiguity_add(e, &p->ambiguity, s, request.to);
+        address_changes_add(e, &p->addresses, s, p->resend.to, request.to != NULL);
     }
     uint64_t handler = 0;
     if (letter_is_collected(e, s) && !p->image.is_return)
@@ -134,7 +135,8 @@ static enum prefetch_parts parts_read(void *ctx, const struct slot *s) {
 
 static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct job_plan *p = ctx;
-    uint64_t taken = p->image.counts.skipped[SKIP_OTHER_JOB];
+    const uint64_t taken = p->image.counts.skipped[SKIP_OTHER_JOB];
+    const uint64_t without_origin = p->image.counts.skipped[SKIP_NO_ORIGIN];
     if (selection_add(&p->selection, s, l)) {
         if (p->found.n < JOB_EXAMPLES)
             p->found.ids[p->found.n++] = s->id;
@@ -143,6 +145,8 @@ static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l)
     } else if (p->image.counts.skipped[SKIP_OTHER_JOB] > taken) {
         add_other_job(&p->found, l->job);
     }
+    if (p->image.counts.skipped[SKIP_NO_ORIGIN] > without_origin)
+        ambiguity_add_skipped(p->selection.engine, &p->ambiguity, s);
     const struct outbound_route *route = &p->selection.route;
     if (route->is_outbound && !route->refusal)
         (void)send_targets_add(p->selection.engine, &p->targets, s, route);
@@ -228,6 +232,7 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
     if (job->filter.n > 0)
         p->filter = filter_parse(job->filter, job_filter_scope(r.kind), r.ages_from, &error);
     assert(p->filter || job->filter.n == 0);
+    p->selection.filter = p->filter;
     p->walk.query =
         (struct letter_query){.filter = p->filter, .oldest_first = true, .fence = r.fence};
     *ret = p;
@@ -262,6 +267,7 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     ret->job.warnings.keeps_deaths = p->found.job.warnings.keeps_deaths;
     ret->job.warnings.duplicates = p->found.job.warnings.duplicates;
     ret->job.warnings.ambiguity = ambiguity_view(e, &p->ambiguity);
+    address_changes_view(e, &p->addresses, &ret->job.warnings);
     ret->job.warnings.refusal = p->refusal;
     ret->targets = p->targets.first ? &p->targets : NULL;
     return true;

@@ -3,6 +3,7 @@
 
 #include "engine/inspect/search/letter_search.h"
 #include "engine/letters.h"
+#include "engine/redrive/jobs/address.h"
 #include "engine/redrive/jobs/ambiguity.h"
 #include "engine/redrive/jobs/selection.h"
 #include "engine/redrive/resend.h"
@@ -24,6 +25,7 @@ struct job_plan {
     struct resend_plan resend;
     struct duplicates duplicates;
     struct ambiguity ambiguity;
+    struct address_changes addresses;
     struct buf counter_options;        /* for the warning */
     bool is_sampled[2 * LIMIT_GROUPS]; /* by group */
     bool lacks_celery[2 * LIMIT_GROUPS];

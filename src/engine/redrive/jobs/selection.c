@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "engine/inspect/search/letter_search.h"
 #include "engine/letters.h"
+#include "engine/redrive/jobs/ambiguity.h"
 #include "engine/redrive/jobs/deployment.h"
 #include "engine/redrive/jobs/job_audit.h"
 #include "engine/redrive/jobs/jobs.h"
@@ -121,6 +122,10 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
             r->counts.skipped[SKIP_UNSENDABLE]++;
             return false;
         }
+        if (ambiguity_is_guess(sel->engine, s, r, sel->filter)) {
+            r->counts.skipped[SKIP_NO_ORIGIN]++;
+            return false;
+        }
         const struct record_group *g = &group_at(st, l->group)->image;
         if (!count_version(r, g, l) || has_unwatched_workers(r, g))
             r->lacks_versions = r->when_deployed;
@@ -209,7 +214,8 @@ void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_b
                      .is_stored_only = r.only_in_use, /* a move task empties one queue */
                      .budget = budget,
                      .parts_read = parts_read};
-    struct taking t = {.selection = {.engine = e, .job = &r}, .job = j, .ids = e->ids};
+    struct taking t = {
+        .selection = {.engine = e, .job = &r, .filter = job_filter(j)}, .job = j, .ids = e->ids};
     struct letter_place next = w.query.after;
     /* Nothing had died, or all of it goes with its queue. */
     bool is_nothing = r.fence == 0 || (r.queue && (!w.only || w.only->dropping));

@@ -7,6 +7,7 @@
 struct selection {
     struct engine *engine;
     struct record_job *job;
+    const struct filter *filter; /* the job's, or NULL */
     struct outbound_route route; /* of the last letter */
 };
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l);
