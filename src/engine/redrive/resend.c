@@ -69,13 +69,20 @@ static const struct record_message *stored_letter(struct engine *e, struct resen
 
 /* -- destination ------------------------------------------------------------------------------- */
 
+static bool is_consumed_work_queue(const struct engine *e, const struct queue *q) {
+    const struct role_verdict verdict = queue_role_of(&e->st, q);
+    return verdict.role == QUEUE_ROLE_WORK && verdict.has_workers;
+}
+
 /* The queue where the letter failed, if it came there from a delay queue; otherwise empty. */
 static struct span queue_after_delay(struct engine *e, struct resend_plan *p) {
     const struct slot *s = p->slot;
     const struct record_message *m = stored_letter(e, p);
     struct span failed_in = slot_source(&e->st, s);
+    /* A cancelled or withdrawn message has not failed, so only a work queue counts. */
     if (failed_in.n == 0 && !letter_is_moved(e, s) &&
-        slot_extra(&e->st, s)->reason != REASON_MANUAL)
+        (slot_extra(&e->st, s)->reason != REASON_MANUAL ||
+         is_consumed_work_queue(e, storing_queue(e, p))))
         failed_in = queue_name(storing_queue(e, p));
     if (failed_in.n == 0 && m->source.queue) { /* a copy of a retry that the delay fanned out */
         const struct queue *source = queue_by_number(&e->st, m->source.queue);
