@@ -99,6 +99,8 @@ void room_note_reading(struct room *r, const struct destination_limits *limits,
     if (limits->ttl_ms < 0)
         return;
     review_burst(r, limits->ttl_ms, now);
+    if (load->lacks_consumer) /* the next one is not to blame */
+        r->resume_at = r->stalls = 0;
     r->credit = load->lacks_consumer
                     ? 0
                     : MAX(r->burst, count_taken_in_half(r, limits->ttl_ms, now) - depth);
