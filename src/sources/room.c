@@ -33,10 +33,10 @@ bool room_needs_reading(const struct room *r, const struct destination_limits *l
 static int64_t depth_of(struct room *r, const struct destination_load *load, int64_t now) {
     if (load->lag_ms == 0)
         return load->messages;
-    if (now - r->recent.at >= load->lag_ms) {
+    if (now - r->recent.at >= load->lag_ms)
         r->counted = r->recent;
+    if (r->recent.count == r->counted.count)
         r->recent = (struct room_mark){now, r->sent};
-    }
     return load->messages + r->sent - r->counted.count;
 }
 
