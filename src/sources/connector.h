@@ -263,6 +263,7 @@ struct destination_limits {
 struct destination_load {
     int64_t messages;        /* that count against these limits; -1: the broker does not tell */
     int64_t message_bytes;   /* their average size; 0: unknown */
+    int64_t total_bytes;     /* they take at most so much; 0: unknown */
     int64_t lag_ms;          /* until `messages` includes a send */
     bool includes_delivered; /* `messages` falls only when a consumer settles one */
     bool lacks_consumer;     /* the broker shows that there is none */

@@ -129,6 +129,9 @@ size_t room_count(const struct room *r, const struct destination_limits *limits,
         r->sent > 0 ? (double)r->sent_bytes / (double)r->sent : (double)deliveries->record.value.n;
     int64_t bytes =
         (int64_t)(MAX(own_size, (double)r->load.message_bytes) * (double)r->depth + 0.5);
+    if (r->load.total_bytes > 0)
+        bytes = MIN(bytes, r->load.total_bytes +
+                               (int64_t)(own_size * (double)(r->depth - r->load.messages)));
     *ret = ROOM_ENOUGH;
     for (size_t i = 0; i < count; i++) {
         const struct source_delivery *d = &deliveries[i];
