@@ -4,6 +4,9 @@
 
 enum {
     ASSUMED_MESSAGE_MS = 60000, /* the time for one message, until the consumers show a rate */
+    /* From this time to live on, an operator has days to notice a slow consumer, so a faster one is assumed. It is the default of SQS. */
+    LONG_TTL_MS = 4 * 86400000,
+    LONG_TTL_MESSAGE_MS = 1000,
     READING_VALID_MS = 1000,
     STATISTICS_MS = 5000, /* a counter can be so old */
     RATE_PERIOD_MIN_MS = 10000,
@@ -18,6 +21,10 @@ static bool has_length_limit(const struct destination_limits *limits) {
 /* Letters that are put back usually have no consumer to wait for. */
 static bool can_expire(const struct destination_limits *limits, const struct source_delivery *d) {
     return limits->ttl_ms >= 0 && !d->is_return;
+}
+
+int64_t room_first_burst(int64_t ttl_ms) {
+    return MAX(ttl_ms / 2 / (ttl_ms >= LONG_TTL_MS ? LONG_TTL_MESSAGE_MS : ASSUMED_MESSAGE_MS), 1);
 }
 
 bool room_needs_reading(const struct room *r, const struct destination_limits *limits,
@@ -76,8 +83,8 @@ static void review_burst(struct room *r, int64_t ttl_ms, int64_t now) {
         r->stalls = MIN(r->stalls + 1, STALLS_MAX);
         r->resume_at = now + (MAX(ttl_ms, READING_VALID_MS) << r->stalls);
         r->burst = 0;
-    } else if (r->own <= size / 2 && now >= r->resume_at) {
-        r->burst = size - r->own;
+    } else if (r->own == 0 && now >= r->resume_at) {
+        r->burst = r->stalls > 0 ? 1 : room_first_burst(ttl_ms);
         r->burst_at = now;
         r->resume_at = 0;
     }

@@ -31,6 +31,9 @@ struct room {
     int64_t resume_at;       /* 0 unless the latest burst is one of those */
 };
 
+/* The letters that a time to live allows while the consumers' rate is unknown. */
+int64_t room_first_burst(int64_t ttl_ms);
+
 /* False if the limits do not restrict these letters, or if the latest reading still covers them. */
 bool room_needs_reading(const struct room *r, const struct destination_limits *limits,
                         const struct source_delivery *deliveries, size_t count, int64_t now);
