@@ -51,7 +51,7 @@ static void note_departures(struct room *r, int64_t ttl_ms, const struct destina
                             int64_t depth, int64_t now) {
     const bool may_be_expiry =
         r->resume_at != 0 && evidence_may_have_expired(now - r->burst_at, ttl_ms);
-    int64_t taken = may_be_expiry || depth != load->messages ? 0 : MAX(r->exact_depth - depth, 0);
+    int64_t taken = may_be_expiry ? 0 : MAX(r->depth_min - depth, 0);
     if (load->settled >= 0)
         taken = r->load.settled >= 0 ? MAX(load->settled - r->load.settled, 0) : 0;
     /* A message that has only been delivered may wait in a consumer's buffer, so it shows no rate. */
@@ -100,8 +100,7 @@ void room_note_reading(struct room *r, const struct destination_limits *limits,
     r->load = *load;
     r->read_at = now;
     r->depth = depth;
-    if (depth == load->messages)
-        r->exact_depth = depth;
+    r->depth_min = MAX(MIN(r->depth_min, depth), load->messages);
     r->own = MIN(r->own, depth);
     if (limits->ttl_ms < 0)
         return;
@@ -118,7 +117,7 @@ void room_note_send(struct room *r, size_t bytes) {
     r->sent_bytes += (int64_t)bytes;
     r->own++;
     r->depth++;
-    r->exact_depth++;
+    r->depth_min++;
     r->credit -= r->credit > 0;
     r->burst -= r->burst > 0;
 }

@@ -17,7 +17,7 @@ struct room {
     int64_t sent, sent_bytes; /* all letters so far */
     int64_t own;              /* at most so many of them are still in the queue */
     int64_t depth;            /* at the latest reading, plus the letters sent since then */
-    int64_t exact_depth;      /* the same for the latest reading that included all letters */
+    int64_t depth_min;        /* the same without letters that a lagging reading may count twice */
     /* Values of `sent` at two times. The letters after the older one may be missing from a reading. */
     struct room_mark {
         int64_t at, count;
