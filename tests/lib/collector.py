@@ -89,6 +89,15 @@ class Collector:
     def redrive(self, **members):
         return self.call("POST", "/redrives", {"queue": "orders", "all": True, "sample": 0, **members})
 
+    def plan_findings(self, **members):
+        return self.redrive(dry_run=True, **members)["warnings"]
+
+    def wait_for_job(self, job, condition):
+        def current():
+            return self.call("GET", f"/redrives/{job['id']}")
+        eventually(lambda: condition(current()), 120)
+        return current()
+
     def reports_duplicates(self, job):
         return any(warning["code"] == "resent" for warning in self.call("GET", f"/redrives/{job['id']}")["warnings"])
 
@@ -175,8 +184,11 @@ class QueueBrokerTests:
         for _ in range(20):
             assert work(0, 1)["sent"] == 1
 
-        eventually(lambda: work(10, 9)["sent"] == 2, 120)
-        assert broker.depth(broker.work) > 20 and nixie.call("GET", path)["unverified"] >= 1
+        eventually(lambda: work(10, 9)["state"] == "stopped", 120)  # a depth gives no proof
+        held = nixie.call("GET", path)
+        assert broker.depth(broker.work) > 20 and (held["sent"], held["unverified"]) == (1, 1) and "no evidence" in held["stop_reason"]
+        nixie.call("PATCH", path, {"state": "running"})
+        nixie.wait(sent=2)
 
     def test_dry_run_counts_and_warns_of_removal(self, nixie, broker):
         broker.put(broker.dlq, numbered(17))
@@ -215,7 +227,7 @@ class QueueBrokerTests:
         broker.fail(1)
         nixie.collect(1)
         broker.delete(broker.work)
-        assert "does not exist" in str(nixie.redrive(dry_run=True))
+        assert any(finding.get("missing") and "does not exist" in finding["message"] for finding in nixie.plan_findings())
         nixie.redrive()
         letter, = nixie.refused_letters()
         assert letter["payload"] == "a" and "does not exist" in letter["refusal"]

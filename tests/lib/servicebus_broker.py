@@ -111,12 +111,6 @@ class ServiceBusCollector(Collector):
         """Of a redrive's plan, without its notes."""
         return "\n".join(w["message"] for w in self.redrive(dry_run=True, **members)["warnings"] if w["code"] != "broker_note")
 
-    def wait_for_job(self, job, condition):
-        def current():
-            return self.call("GET", f"/redrives/{job['id']}")
-        eventually(lambda: condition(current()), 120)
-        return current()
-
 
 class RelayHandler(socketserver.BaseRequestHandler):
     def handle(self):

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "sources/depth.h"
 #include "sources/dialects.h"
+#include "sources/room.h"
 #include "sources/sqs/endpoint.h"
 #include "sources/sqs/message.h"
 #include "sources/sqs/writer.h"
@@ -90,6 +91,23 @@ static void inspect_order(const struct source_config *config, const struct sqs_q
             q->name);
 }
 
+static void inspect_differences(const struct sqs_queue *q, struct source_destination *d) {
+    source_destination_report(
+        d, FINDING_NOTE,
+        "The consumers of the queue %s will see a new MessageId%s and SentTimestamp, and the receive count starts again.",
+        q->name, sqs_name_is_fifo(d->topic) ? ", MessageDeduplicationId, SequenceNumber" : "");
+}
+
+static void inspect_retention(const struct sqs_queue *q, struct source_destination *d) {
+    const int64_t ms = q->attributes.retention_ms;
+    if (ms >= 0 && d->letters > (uint64_t)room_first_burst(ms))
+        source_destination_report(
+            d, FINDING_NOTE,
+            "The queue %s has a retention period of %" PRId64
+            " seconds, so letters are sent only as fast as its consumers take them.",
+            q->name, ms / 1000);
+}
+
 static void inspect_return(const struct sqs_queue *q, struct source_destination *d) {
     source_destination_report(
         d, FINDING_NOTE,
@@ -133,7 +151,7 @@ static void inspect_queue(struct source_context *context, const struct sqs_queue
     if (q->error[0] != '\0' && q->failure == SQS_NO_QUEUE) {
         report_missing(q, d);
     } else if (q->url[0] == '\0') {
-        source_destination_report(d, FINDING_WARNING, "The queue %s cannot be looked up (%s).",
+        source_destination_report(d, FINDING_MISSING, "The queue %s cannot be looked up (%s).",
                                   q->name, q->error);
     } else if (d->is_return) {
         inspect_return(q, d);
@@ -142,13 +160,15 @@ static void inspect_queue(struct source_context *context, const struct sqs_queue
             d, FINDING_WARNING, "This source collects %s, so the letters would come straight back.",
             q->name);
     } else {
+        inspect_differences(q, d);
         inspect_order(config, q, d);
+        inspect_retention(q, d);
         if (q->error[0] == '\0')
             inspect_policy(config, q, d);
         else
             source_destination_report(
                 d, FINDING_WARNING,
-                "The redrive policy and the depth of %s cannot be read, so no sample can pass (%s).",
+                "The settings and the depth of %s cannot be read, so letters could expire there, and no sample can pass (%s).",
                 q->name, q->error);
     }
 }
@@ -210,27 +230,52 @@ static struct depth_reading reading_of(const struct sqs_attributes *a) {
                                   .has_consumer = a->in_flight > 0};
 }
 
+static void conclude_without_depth(const struct sqs_queue *q, struct source_cohort *cohort) {
+    const bool has_error = q->error[0] != '\0';
+    source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
+                           "the depth of the queue %.100s is unknown (%.300s)%s", q->name,
+                           has_error ? q->error : "the server does not report it",
+                           has_error && q->failure == SQS_DENIED
+                               ? "; the permission sqs:GetQueueAttributes would show it"
+                               : "");
+}
+
+static void conclude_from_depth(struct observation *o, struct source_cohort *cohort) {
+    const struct sqs_queue *q = &o->queue;
+    depth_conclude(&o->depth, span_str(q->name), reading_of(&q->attributes), cohort);
+    if (cohort->evidence == EVIDENCE_ACTIVE)
+        source_cohort_conclude(
+            cohort, EVIDENCE_ACTIVE,
+            "the queue %s has a consumer, but has not drained, and SQS does not show which messages remain",
+            q->name);
+}
+
+/* The wait for current counts is no observation period, or a job without a sample would end before its proof. */
 static void conclude(struct observation *o, struct source_cohort *cohort) {
     const struct sqs_queue *q = &o->queue;
     const struct sqs_attributes *a = &q->attributes;
     const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
     const int64_t highest = highest_recent_depth(o, a->messages);
-    cohort->depth = elapsed_ms >= o->lag_ms ? (uint64_t)MAX(highest, 0) : 0;
-    if (elapsed_ms >= o->lag_ms && a->messages == 0)
+    const bool may_have_expired = evidence_may_have_expired(cohort->age_ms, a->retention_ms);
+    const bool is_current = elapsed_ms >= o->lag_ms;
+    cohort->depth =
+        is_current && !may_have_expired && a->messages >= 0 ? (uint64_t)MAX(highest, 0) : 0;
+    cohort->progress += !is_current;
+    if (is_current && a->messages == 0)
         depth_note(&o->depth, reading_of(a));
     if (q->error[0] != '\0' || a->messages < 0)
-        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
-                               "the depth of the queue %s is unknown (%s)", q->name,
-                               q->error[0] != '\0' ? q->error : "the server does not report it");
-    else if (elapsed_ms < o->lag_ms)
-        source_cohort_conclude(cohort, EVIDENCE_PENDING,
+        conclude_without_depth(q, cohort);
+    else if (may_have_expired)
+        source_cohort_conclude(
+            cohort, EVIDENCE_UNAVAILABLE,
+            "the letters may have expired in the queue %s; a proof needs a longer MessageRetentionPeriod",
+            q->name);
+    else if (!is_current)
+        source_cohort_conclude(cohort, EVIDENCE_IDLE,
                                "the counts of the queue %s may not include the letters yet",
                                q->name);
-    else if (a->retention_ms >= 0 && elapsed_ms >= a->retention_ms)
-        source_cohort_conclude(cohort, EVIDENCE_UNAVAILABLE,
-                               "the letters may have expired in the queue %s", q->name);
     else if (a->messages > 0)
-        depth_conclude(&o->depth, span_str(q->name), reading_of(a), cohort);
+        conclude_from_depth(o, cohort);
     else
         source_cohort_conclude(cohort, highest == 0 ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE,
                                "the queue %s has not stayed empty yet", q->name);

@@ -98,6 +98,8 @@ const struct connector sqs_connector = {
     .writer_open = sqs_writer_open,
     .send = sqs_writer_send,
     .writer_close = sqs_writer_close,
+    .read_limits = sqs_writer_read_limits,
+    .read_load = sqs_writer_read_load,
     .inspect = sqs_inspect,
     .observe = sqs_observe,
 };

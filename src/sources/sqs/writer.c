@@ -4,17 +4,21 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "sources/sqs/endpoint.h"
 #include "sources/sqs/members.h"
 #include "sources/sqs/message.h"
 #include "sources/sqs/originals.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     /* With room for attribute types and marks below 256 KiB, the limit of some compatible servers. */
     BATCH_BYTES_MAX = 200 * 1024,
     ROUND_BYTES_MAX = 2 * 1024 * 1024,
     QUEUE_CACHE_MS = 30000,
+    COUNTS_CACHE_MS = 1000,
+    LAGS_PER_RETENTION = 10, /* with fewer, the counts could never show a rate */
 };
 
 struct batch {
@@ -183,20 +187,58 @@ static void set_default_group(const struct source_config *config,
             d->record.key = span_str(sqs_default_group(config));
 }
 
-static bool find_queue(struct sqs_writer *w, struct span name) {
-    if (w->queue.url[0] != '\0' && span_equal_str(name, w->queue.name) &&
-        clock_awake_ms() < w->queue_expires_at)
-        return true;
-    sqs_queue_init(&w->queue, name);
-    sqs_queues_find(w->client, &w->queue, 1);
-    sqs_queues_describe(w->client, &w->queue, 1); /* only for retry_ms, so it may fail */
-    w->queue_expires_at = clock_awake_ms() + QUEUE_CACHE_MS;
+/* Reads the attributes again if they are this old. They may stay unknown. */
+static bool find_queue(struct sqs_writer *w, struct span name, int64_t age_ms) {
+    const int64_t now = clock_awake_ms();
+    const bool is_known = w->queue.url[0] != '\0' && span_equal_str(name, w->queue.name) &&
+                          now - w->found_at < QUEUE_CACHE_MS;
+    if (!is_known) {
+        sqs_queue_init(&w->queue, name);
+        sqs_queues_find(w->client, &w->queue, 1);
+        w->found_at = now;
+    }
+    if (!is_known || now - w->described_at >= age_ms) {
+        sqs_queues_describe(w->client, &w->queue, 1);
+        w->described_at = now;
+    }
     return w->queue.url[0] != '\0';
+}
+
+/* A refusal leaves the attributes unknown, and the send reports a missing queue. */
+static bool read_queue(struct sqs_writer *w, struct span name, int64_t age_ms) {
+    w->queue.error[0] = '\0';
+    (void)find_queue(w, name, age_ms);
+    return w->queue.error[0] == '\0' || w->queue.failure != SQS_TRANSIENT ||
+           source_fail(w->context, "%s", w->queue.error);
+}
+
+bool sqs_writer_read_limits(void *writer, const struct source_delivery *first,
+                            struct destination_limits *limits) {
+    struct sqs_writer *w = writer;
+    if (first->is_return)
+        return true;
+    if (!read_queue(w, first->topic, 0))
+        return false;
+    if (w->queue.attributes.messages >= 0)
+        limits->ttl_ms = w->queue.attributes.retention_ms;
+    return true;
+}
+
+bool sqs_writer_read_load(void *writer, const struct source_delivery *first,
+                          struct destination_load *load) {
+    struct sqs_writer *w = writer;
+    if (!read_queue(w, first->topic, COUNTS_CACHE_MS))
+        return false;
+    const struct sqs_attributes *a = &w->queue.attributes;
+    load->messages = a->retention_ms >= 0 ? a->messages : -1;
+    load->includes_delivered = true;
+    load->lag_ms = MIN(sqs_count_lag_ms(w->context), a->retention_ms / LAGS_PER_RETENTION);
+    return true;
 }
 
 bool sqs_writer_send(void *writer, struct source_delivery *deliveries, size_t count) {
     struct sqs_writer *w = writer;
-    if (!find_queue(w, deliveries->topic)) {
+    if (!find_queue(w, deliveries->topic, QUEUE_CACHE_MS)) {
         for (size_t i = 0; i < count; i++)
             settle_with_error(w, &deliveries[i],
                               w->queue.failure == SQS_TRANSIENT ? SOURCE_DEFERRED : SOURCE_REFUSED);

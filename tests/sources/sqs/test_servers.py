@@ -61,7 +61,7 @@ class SqsTests(QueueBrokerTests):
             nixie.redrive()
             nixie.wait(sent=count)
 
-    def test_steady_arrivals_behind_a_sample_do_not_hold_it(self, nixie, broker):
+    def test_steady_arrivals_behind_a_sample_do_not_prolong_its_observation(self, nixie, broker):
         """Each arrival follows a departure, so the depth hardly ever rises from one second to the next."""
         broker.put(broker.dlq, ["letter"] * 2)
         nixie.collect(2, observe_seconds=10)
@@ -73,9 +73,10 @@ class SqsTests(QueueBrokerTests):
                 broker.consume(broker.work, 1)
                 broker.put(broker.work, ["live"] * arrivals)
                 time.sleep(0.03)
-            return nixie.call("GET", path)["sent"] == 2
+            return nixie.call("GET", path)["state"] == "stopped"
         eventually(work, 300)
-        assert broker.depth(broker.work) > 20
+        job = nixie.call("GET", path)
+        assert broker.depth(broker.work) > 20 and job["unverified"] == 1 and "has a consumer, but has not drained" in job["stop_reason"]
 
     def test_a_live_fifo_group_keeps_its_order(self, nixie, fifo):
         fifo.put(fifo.work, numbered(25), MessageGroupId="g")

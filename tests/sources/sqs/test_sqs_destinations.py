@@ -12,7 +12,7 @@ from lib.sqs_broker import error, only_for
 
 
 def warnings(nixie, topic):
-    return nixie.redrive(topic=topic, dry_run=True)["warnings"]
+    return [finding for finding in nixie.plan_findings(topic=topic) if finding["code"] != "broker_note"]
 
 
 def with_policy(broker, name, dlq, receives=3, **attributes):
@@ -42,7 +42,16 @@ def test_the_plan_names_what_would_go_wrong(nixie, broker, proxy):
         assert text in str(warning) and queue in str(warning)
     for action in "GetQueueAttributes", "GetQueueUrl":
         proxy.hooks[action] = only_for(broker.work, error(403, "AccessDenied"))
-        assert f"{action}: AccessDenied" in str(warnings(nixie, broker.work))
+        warning, = warnings(nixie, broker.work)
+        assert f"{action}: AccessDenied" in warning["message"] and warning.get("missing", False) == (action == "GetQueueUrl")
+
+
+def test_the_plan_says_what_a_consumer_will_see_differently(nixie, broker, fifo):
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1)
+    note, = nixie.plan_findings(topic=broker.work)
+    assert note["code"] == "broker_note" and f"{broker.work} will see a new MessageId and SentTimestamp" in note["message"]
+    assert "a new MessageId, MessageDeduplicationId, SequenceNumber and" in str(nixie.plan_findings(topic=fifo.work))
 
 
 def test_an_application_that_dead_letters_by_itself_needs_no_policy(nixie, broker):
@@ -97,8 +106,8 @@ def test_a_request_that_hangs_does_not_hold_back_its_round(nixie, broker, proxy)
     assert sorted(broker.take(broker.work, 50)) == numbered(50)
 
 
-@pytest.mark.parametrize("situation, reason", [("lagging", "no consumer"), ("in flight", "'unverified': 5"), ("denied", "AccessDenied"),
-                                               ("delayed", "has not drained")])
+@pytest.mark.parametrize("situation, reason", [("lagging", "no consumer"), ("in flight", "does not show which messages remain"),
+                                               ("denied", "permission sqs:GetQueueAttributes"), ("delayed", "has not drained")])
 def test_a_sample_without_proof(nixie, broker, proxy, situation, reason):
     queue = with_policy(broker, "-app", broker.dlq)
     broker.put(broker.dlq, numbered(5))
@@ -121,7 +130,7 @@ def test_a_sample_without_proof(nixie, broker, proxy, situation, reason):
 
     proxy.hooks["GetQueueAttributes"] = describe
     path = f"/redrives/{nixie.redrive(topic=queue, sample=2)['id']}"
-    expected = {"denied": ("stopped", 2), "in flight": ("done", 5)}.get(situation, ("sampling", 2))
+    expected = ("stopped" if situation in ("denied", "in flight") else "sampling", 2)
     eventually(lambda: reason in str(job := nixie.call("GET", path)) and (job["state"], job["sent"]) == expected, 120)
 
 

@@ -1,5 +1,7 @@
-"""An empty queue proves that letters were processed, and a standing backlog only slows a job down."""
+"""An empty queue proves that letters were processed, and a standing backlog or a possible expiry holds a job."""
 import time
+
+import pytest
 
 from lib.collector import numbered
 from lib.observe import eventually
@@ -31,10 +33,39 @@ def test_counts_that_may_predate_the_send_prove_nothing(nixie, broker):
     assert time.monotonic() >= earliest_proof
 
 
-def test_a_standing_backlog_gives_an_unverified_result(nixie, broker):
+def test_a_job_without_a_sample_waits_for_the_counts_that_can_prove_it(nixie, broker):
+    job = start(nixie, broker, 1, sample=0, observe_seconds=3)
+    broker.consume(broker.work, 1)
+    eventually(lambda: job()["state"] == "done", 120)
+    assert (job()["not_returned"], job()["unverified"]) == (1, 0)
+
+
+@pytest.mark.parametrize("others", [0, 1])
+def test_a_depth_proves_nothing_after_the_retention_period(nixie, broker, proxy, others):
+    def describe(body, forward):
+        status, reply = forward(body)
+        return status, {"Attributes": reply["Attributes"] | {"MessageRetentionPeriod": "9"}}  # SQS allows no less than 60
+
+    job = start(nixie, broker, 4, sample=3, observe_seconds=1)
+    nixie.wait(sent=3)
+    nixie.server.stop()
+    proxy.hooks["GetQueueAttributes"] = describe
+    broker.consume(broker.work, 3)  # as by expiry
+    broker.put(broker.work, ["other"] * others)
+    time.sleep(9)
+    nixie.server.start()
+    eventually(lambda: job()["state"] in ("done", "stopped"), 120)
+    assert (job()["state"], job()["sent"], job()["unverified"]) == ("stopped", 3, 3)
+    assert job()["missing_proof"].endswith("a proof needs a longer MessageRetentionPeriod")
+
+
+def test_a_standing_backlog_holds_the_sample_and_gives_an_unverified_result(nixie, broker):
     broker.put(broker.work, ["other"] * 20)
     broker.receive(broker.work, 5)
     job = start(nixie, broker, 3, sample=1, observe_seconds=1)
+    eventually(lambda: job()["state"] in ("done", "stopped"), 120)
+    assert (job()["state"], job()["sent"]) == ("stopped", 1) and "has not drained" in job()["stop_reason"]
+    nixie.call("PATCH", f"/redrives/{job()['id']}", {"state": "running"})
     eventually(lambda: job()["state"] in ("done", "stopped"), 120)
     assert (job()["state"], job()["unverified"]) == ("done", 3)
 
