@@ -103,6 +103,7 @@ sources_files = files(
   'servicebus/entities.c',
   'servicebus/evidence.c',
   'servicebus/inspect.c',
+  'servicebus/limits.c',
   'servicebus/message.c',
   'servicebus/peek.c',
   'servicebus/probe.c',

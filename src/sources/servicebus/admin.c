@@ -129,6 +129,7 @@ struct bus_settings bus_query_finish(struct bus_admin *a, struct rest_request *r
     if (r == NULL)
         return settings;
     rest_request_wait(r);
+    a->is_unavailable = r->status == 0 || r->status == 429 || r->status >= 500;
     if (r->status == 200)
         settings = bus_settings_read(buf_span(&r->received));
     if (r->status == 0) {
@@ -183,7 +184,12 @@ static struct bus_settings read_description(const struct xml *description, enum 
         .ttl_ms = s.ttl_ms,
         .active = count_of(xml_child(description, "CountDetails"), "ActiveMessageCount"),
         .scheduled = count_of(xml_child(description, "CountDetails"), "ScheduledMessageCount"),
-        .subscriptions = count_of(description, "SubscriptionCount")};
+        .subscriptions = count_of(description, "SubscriptionCount"),
+        .bytes = count_of(description, "SizeInBytes"),
+        .message_bytes_max = MIN(MAX(s.max_message_kib, 0), INT32_MAX) * 1024};
+    const int64_t quota_mib = count_of(description, "MaxSizeInMegabytes");
+    if (quota_mib > 0 && result.bytes >= 0)
+        result.bytes_max = MIN(quota_mib, INT32_MAX) * 1024 * 1024;
     copy_name(s.forward_to, result.forward_to);
     copy_name(s.forward_dead_letters_to, result.forward_dead_letters_to);
     return result;

@@ -14,6 +14,7 @@ struct bus_admin {
     struct buf url;              /* empty if the API is not used */
     int64_t resumes_at;          /* no request is made before, because one went unanswered */
     char error[SOURCE_TEXT_MAX]; /* why the latest unknown result is unknown */
+    bool is_unavailable;         /* that reason may pass, unlike a refusal */
 };
 
 /* All zeros if unknown. */
@@ -25,6 +26,8 @@ struct bus_settings {
     int64_t ttl_ms;            /* 0: never */
     int64_t active, scheduled; /* messages; -1: not reported */
     int64_t subscriptions;
+    /* Of a queue or topic, with its dead letters and subscriptions. The quota is 0 if it is not reported. */
+    int64_t bytes, bytes_max, message_bytes_max;
     char forward_to[BUS_NAME_BYTES_MAX + 1], forward_dead_letters_to[BUS_NAME_BYTES_MAX + 1];
 };
 

@@ -19,14 +19,13 @@
 enum {
     PAGES_PER_CALL = 4,   /* each message counts against the namespace's quota of operations */
     COUNT_LAG_MS = 10000, /* until the counts of all partitions are taken to include a send */
-    SEND_AGE_MS = 5000,   /* allowed for the time between the send and the first call */
 };
 
 /* In cohort->state, followed by the messages that are still in the entity, in ascending order. */
 struct watch {
     char path[BUS_PATH_SIZE];
     int64_t retry_ms, started_at;
-    int64_t expires_at; /* from then on, a message may have been discarded; by clock_now_ms */
+    int64_t ttl_ms; /* after which a message can leave without reaching the source; -1: never */
     bool may_drop_duplicates, is_counted, is_searched, has_failed_delivery;
     int64_t search_from, search_end; /* the cohort is below the end; 0: not known yet */
     size_t found;
@@ -53,22 +52,18 @@ static void conclude(struct source_cohort *cohort, enum evidence evidence, const
                            detail);
 }
 
+static void conclude_duplicates(struct source_cohort *cohort) {
+    conclude(cohort, EVIDENCE_UNAVAILABLE, "may have dropped the letters as duplicates",
+             "; a proof needs the source's option message-id=new");
+}
+
 /* -- the first call -------------------------------------------------------------------------- */
 
-static int64_t shortest_ttl_ms(struct bus_writer *w, const struct bus_route *r) {
-    const int64_t limits[] = {r->target.ttl_ms, r->consumed.ttl_ms};
-    int64_t ttl_ms = UINT32_MAX;
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
-        ttl_ms = limits[i] > 0 ? MIN(ttl_ms, limits[i]) : ttl_ms;
-    for (size_t i = 0; i < r->destination->example_count; i++) {
-        struct amqp1_message m;
-        if (!bus_letter_read(&w->converter, &r->destination->examples[i], &m))
-            continue;
-        const struct amqp1_value ttl = amqp1_list_field(&m.header, AMQP1_TTL);
-        if (ttl.type == AMQP1_UINT)
-            ttl_ms = MIN(ttl_ms, (int64_t)ttl.number);
-    }
-    return ttl_ms;
+static bool collects_expired(const struct source_config *config, const struct bus_route *r) {
+    const struct span errors = span_str(r->consumed.forward_dead_letters_to);
+    return r->consumed.dead_letters_expired &&
+           (errors.n > 0 ? bus_collects_error_queue(config, errors)
+                         : bus_collects_dead_letters(config, span_str(r->final)));
 }
 
 static bool is_partitioned(const struct bus_route *r) {
@@ -85,12 +80,13 @@ static bool start_watch(struct bus_writer *w, struct source_cohort *cohort) {
     r->destination = cohort->destination;
     bool ok = bus_routes_resolve(w, r, 1);
     if (ok) {
-        const int64_t now = clock_now_ms();
+        const struct source_destination *d = cohort->destination;
         struct watch watch = {.retry_ms = r->consumed.retry_ms,
                               .started_at = clock_awake_ms(),
-                              .expires_at = r->consumed.dead_letters_expired
-                                                ? TIME_NEVER
-                                                : now - SEND_AGE_MS + shortest_ttl_ms(w, r),
+                              .ttl_ms = collects_expired(w->context->config, r)
+                                            ? -1
+                                            : bus_shortest_ttl_ms(w, &r->target, &r->consumed,
+                                                                  d->examples, d->example_count),
                               .may_drop_duplicates =
                                   bus_keeps_message_id(w->context->config) &&
                                   (!r->target.is_known || r->target.detects_duplicates ||
@@ -102,7 +98,7 @@ static bool start_watch(struct bus_writer *w, struct source_cohort *cohort) {
         buf_add(&cohort->state, &watch, sizeof watch);
         if (bus_route_is_lost(r))
             conclude(cohort, EVIDENCE_UNAVAILABLE, "forwards its messages to an unknown entity",
-                     "");
+                     "; the administration API and the right Manage would show it");
     }
     free(r);
     return ok;
@@ -223,7 +219,7 @@ static bool check_pending(struct bus_writer *w, struct source_cohort *cohort) {
 static void prove_departed(struct source_cohort *cohort) {
     const struct watch *watch = watch_of(cohort);
     if (!watch->is_searched || watch->awaits_all || watch->may_drop_duplicates ||
-        clock_now_ms() >= watch->expires_at || cohort->sent_id_count == 0)
+        evidence_may_have_expired(cohort->age_ms, watch->ttl_ms) || cohort->sent_id_count == 0)
         return;
     memset(cohort->is_proven, true, cohort->sent_id_count);
     for (size_t i = 0; i < pending_count(cohort); i++)
@@ -257,27 +253,27 @@ static bool observe_by_peeking(struct bus_writer *w, struct source_cohort *cohor
         return measure_progress(w, cohort);
     }
     if (watch->may_drop_duplicates && !has_found_all(cohort))
-        conclude(cohort, EVIDENCE_UNAVAILABLE,
-                 "may have dropped the letters as duplicates, because message-id is keep", "");
+        conclude_duplicates(cohort);
     else
         cohort->evidence = EVIDENCE_PROVEN;
     return true;
 }
 
+/* The wait for current counts is no observation period, or a job without a sample would end before its proof. */
 static void observe_by_counting(struct bus_writer *w, struct source_cohort *cohort) {
     struct watch *watch = watch_of(cohort);
     const struct bus_settings now = bus_settings_get(&w->admin, span_str(watch->path));
     const bool is_current = clock_awake_ms() >= watch->started_at + COUNT_LAG_MS;
+    cohort->progress += !is_current;
     if (now.is_known && now.active == 0 && is_current)
         depth_note(&watch->depth, (struct depth_reading){0});
     if (!now.is_known || now.active < 0)
         conclude(cohort, EVIDENCE_UNAVAILABLE,
                  "is partitioned, and its messages cannot be counted: ", w->admin.error);
     else if (watch->may_drop_duplicates)
-        conclude(cohort, EVIDENCE_UNAVAILABLE,
-                 "may have dropped the letters as duplicates, because message-id is keep", "");
+        conclude_duplicates(cohort);
     else if (now.active == 0 && !is_current)
-        conclude(cohort, EVIDENCE_PENDING, "has counts that may not include the letters yet", "");
+        conclude(cohort, EVIDENCE_IDLE, "has counts that may not include the letters yet", "");
     else if (now.active == 0 && now.scheduled > 0)
         conclude(cohort, EVIDENCE_ACTIVE,
                  "has scheduled messages, which may be retries of the letters", "");
@@ -302,9 +298,12 @@ bool bus_observe(void *writer, struct source_cohort *cohort) {
     const struct watch *watch = watch_of(cohort);
     if (watch->is_counted)
         observe_by_counting(w, cohort);
-    if (cohort->evidence == EVIDENCE_PROVEN && clock_now_ms() >= watch->expires_at)
-        conclude(cohort, EVIDENCE_UNAVAILABLE,
-                 "may have discarded the letters, because their time to live has passed", "");
+    if (cohort->evidence == EVIDENCE_PROVEN &&
+        evidence_may_have_expired(cohort->age_ms, watch->ttl_ms))
+        conclude(
+            cohort, EVIDENCE_UNAVAILABLE,
+            "may have discarded the letters, because their time to live has passed",
+            "; dead-lettering on expiry, to a queue that this source collects, would show that");
     cohort->retry_ms = cohort->evidence == EVIDENCE_PROVEN ? 0 : watch->retry_ms;
     return true;
 }

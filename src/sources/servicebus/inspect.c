@@ -1,6 +1,7 @@
 #include "sources/servicebus/inspect.h"
 
 #include "base/mem.h"
+#include "sources/room.h"
 #include "sources/servicebus/rules.h"
 
 #include <inttypes.h>
@@ -39,17 +40,22 @@ static void close_link(struct bus_link *l) {
     bus_detach(l);
 }
 
+void bus_follow_forwarding(struct bus_writer *w, char path[static BUS_PATH_SIZE],
+                           struct bus_settings *settings) {
+    for (int hop = 0; hop < FORWARDS_MAX && settings->forward_to[0] != '\0'; hop++) {
+        bus_consumed_path(w->context->config, span_str(settings->forward_to),
+                          &SOURCE_ORIGIN_UNKNOWN, path);
+        *settings = bus_settings_get(&w->admin, span_str(path));
+    }
+}
+
 static void finish_route(struct bus_writer *w, struct bus_route *r) {
     close_link(&r->sender);
     close_link(&r->receiver);
     r->target = bus_query_finish(&w->admin, r->queries[0]);
     r->consumed = is_subscription(r) ? bus_query_finish(&w->admin, r->queries[1]) : r->target;
     memcpy(r->final, r->path, sizeof r->final);
-    for (int hop = 0; hop < FORWARDS_MAX && r->consumed.forward_to[0] != '\0'; hop++) {
-        bus_consumed_path(w->context->config, span_str(r->consumed.forward_to),
-                          &SOURCE_ORIGIN_UNKNOWN, r->final);
-        r->consumed = bus_settings_get(&w->admin, span_str(r->final));
-    }
+    bus_follow_forwarding(w, r->final, &r->consumed);
 }
 
 bool bus_routes_resolve(struct bus_writer *w, struct bus_route *routes, size_t count) {
@@ -69,24 +75,59 @@ bool bus_route_is_lost(const struct bus_route *r) {
     return strcmp(r->path, r->final) == 0 && strstr(r->receiver.error.text, "auto-forward") != NULL;
 }
 
+int64_t bus_shortest_ttl_ms(struct bus_writer *w, const struct bus_settings *target,
+                            const struct bus_settings *consumed,
+                            const struct source_record *letters, size_t count) {
+    int64_t ms = MIN(target->ttl_ms > 0 ? target->ttl_ms : INT64_MAX,
+                     consumed->ttl_ms > 0 ? consumed->ttl_ms : INT64_MAX);
+    for (size_t i = 0; i < count; i++) {
+        struct amqp1_message m;
+        if (!bus_letter_read(&w->converter, &letters[i], &m))
+            continue;
+        const struct amqp1_value ttl = amqp1_list_field(&m.header, AMQP1_TTL);
+        if (ttl.type == AMQP1_UINT)
+            ms = MIN(ms, (int64_t)ttl.number);
+    }
+    return ms < UINT32_MAX ? ms : -1; /* the greatest value of AMQP stands for no limit */
+}
+
 /* -- findings -------------------------------------------------------------------------------- */
 
 static void check_duplicate_detection(const struct source_config *config, const struct bus_route *r,
                                       struct source_destination *d) {
-    if (r->target.is_known && !r->target.detects_duplicates && !r->consumed.detects_duplicates)
-        return;
-    if (bus_keeps_message_id(config) || d->is_return)
+    const bool may_detect =
+        !r->target.is_known || r->target.detects_duplicates || r->consumed.detects_duplicates;
+    if (may_detect && (bus_keeps_message_id(config) || d->is_return))
         source_destination_report(
             d, r->target.is_known || !d->is_return ? FINDING_WARNING : FINDING_NOTE,
             "The messages keep their MessageId. %s%.*s detects duplicates, %sit accepts and "
             "silently drops those whose id is still in its window.",
             r->target.is_known ? "" : "If ", TEXT(d->topic), r->target.is_known ? "so " : "");
-    else
-        source_destination_report(
-            d, FINDING_NOTE,
-            "Messages for %.*s get a new MessageId, so that duplicate "
-            "detection does not drop them. The first id is in the property %s.",
-            TEXT(d->topic), BUS_ORIGINAL_ID_PROPERTY);
+}
+
+static void check_differences(const struct source_config *config, struct source_destination *d) {
+    const bool keeps_id = bus_keeps_message_id(config);
+    source_destination_report(
+        d, FINDING_NOTE,
+        "The consumers of %.*s will see a new %ssequence number and enqueued time, and the delivery count starts again.%s",
+        TEXT(d->topic), keeps_id ? "" : "MessageId, ",
+        keeps_id ? "" : " The first id is in the property " BUS_ORIGINAL_ID_PROPERTY ".");
+}
+
+static void check_expiry(struct bus_writer *w, const struct bus_route *r,
+                         struct source_destination *d) {
+    const int64_t ms =
+        bus_shortest_ttl_ms(w, &r->target, &r->consumed, d->examples, d->example_count);
+    if (ms < 0 || d->letters <= (uint64_t)room_first_burst(ms))
+        return;
+    const bool is_counted = r->consumed.is_known && !r->consumed.is_topic;
+    source_destination_report(
+        d, is_counted ? FINDING_NOTE : FINDING_WARNING,
+        "Messages expire in %s after %" PRId64 " seconds%s.", r->final, howmany(ms, 1000),
+        is_counted ? ", so letters are sent only as fast as its consumers take them"
+        : r->consumed.is_known
+            ? ", and Nixie cannot count those of a topic to prevent that"
+            : ", and Nixie needs the administration API and the right Manage to prevent that");
 }
 
 static void check_subscribers(const struct bus_route *r, struct source_destination *d) {
@@ -115,7 +156,8 @@ static void check_consumer(const struct bus_route *r, struct source_destination 
     for (size_t i = 0; r->consumed.requires_session && i < d->example_count; i++) {
         if (d->examples[i].key.n > 0)
             continue;
-        source_destination_report(d, FINDING_WARNING,
+        /* Only a queue refuses them. Behind a topic or forwarding, they are dead-lettered. */
+        source_destination_report(d, r->target.requires_session ? FINDING_MISSING : FINDING_WARNING,
                                   "%s requires sessions, but some letters have no session id.",
                                   r->final);
         break;
@@ -196,6 +238,8 @@ static bool report_route(struct bus_writer *w, const struct bus_route *r,
             r->path);
         return true;
     }
+    check_differences(config, d);
+    check_expiry(w, r, d);
     check_subscribers(r, d);
     check_consumer(r, d);
     if (config->dead.count > 0)

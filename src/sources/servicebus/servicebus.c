@@ -5,6 +5,7 @@
 #include "sources/servicebus/entities.h"
 #include "sources/servicebus/evidence.h"
 #include "sources/servicebus/inspect.h"
+#include "sources/servicebus/limits.h"
 #include "sources/servicebus/probe.h"
 #include "sources/servicebus/reader.h"
 #include "sources/servicebus/writer.h"
@@ -65,6 +66,8 @@ const struct connector servicebus_connector = {
     .writer_open = bus_writer_open,
     .send = bus_writer_send,
     .writer_close = bus_writer_close,
+    .read_limits = bus_limits_read,
+    .read_load = bus_load_read,
     .inspect = bus_inspect,
     .observe = bus_observe,
 };

@@ -3,6 +3,7 @@
 
 #include "sources/servicebus/admin.h"
 #include "sources/servicebus/client.h"
+#include "sources/servicebus/limits.h"
 #include "sources/servicebus/message.h"
 
 struct bus_writer {
@@ -11,6 +12,7 @@ struct bus_writer {
     struct bus_admin admin;
     struct bus_converter converter;
     struct bus_node node; /* of the entity that was asked last */
+    struct bus_reading reading;
 };
 
 void *bus_writer_open(struct source_context *context);

@@ -50,6 +50,15 @@ def test_counts_that_may_predate_the_send_prove_nothing(nixie, broker):
     assert time.monotonic() >= earliest_proof
 
 
+def test_a_job_without_a_sample_waits_for_the_counts_that_can_prove_it(nixie, broker):
+    broker.declare(broker.work, {"partitioning": True})
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1, observe_seconds=4, options=broker.with_settings)
+    job = nixie.redrive()
+    broker.take(broker.work, 1)
+    assert nixie.wait_for_job(job, lambda job: job["state"] == "done")["unverified"] == 0
+
+
 def test_a_sample_without_a_consumer_waits(nixie, broker):
     broker.put(broker.dlq, ["a", "b"])
     nixie.collect(2, observe_seconds=1)
@@ -65,12 +74,25 @@ def test_an_expired_sample_is_no_evidence(nixie, broker):
     nixie.wait_for_job(nixie.redrive(sample=1), lambda job: "time to live has passed" in str(job["waiting_for"]))
 
 
+@pytest.mark.parametrize("is_collected", [True, False])
+def test_dead_lettering_on_expiry_helps_only_if_it_leads_to_the_source(nixie, broker, is_collected):
+    errors = broker.declare(broker.work + "-error")
+    broker.put(errors, ["a"], headers={"NServiceBus.FailedQ": broker.work})
+    broker.declare(broker.work, {"dead_letter_expired": True}, ttl_seconds=2)
+    dead = [errors, broker.work] if is_collected else [errors]
+    nixie.collect(1, dead=dead, observe_seconds=1, options={"error-queues": "*-error", **broker.with_settings})
+    job = nixie.redrive()
+    done = nixie.wait_for_job(job, lambda job: job["state"] in ("done", "stopped"))
+    assert (done["died_again"], done["unverified"]) == ((1, 0) if is_collected else (0, 1))
+    assert is_collected or "dead-lettering on expiry, to a queue that this source collects" in done["missing_proof"]
+
+
 def test_a_dropped_duplicate_is_no_evidence(nixie, broker):
     queue = broker.declare(broker.work + "-unique", {"duplicate_detection": True}, lease_seconds=60, idempotency_window_seconds=3600)
     broker.dead_letter(queue, message(b"a", id="a"), message(b"b", id="b"))
     nixie.collect(2, dead=[queue], observe_seconds=1, options={"message-id": "keep", **broker.with_settings})
     assert f"{queue} detects duplicates, so it accepts and silently drops" in nixie.warnings()
-    assert "as duplicates" in stop_reason(nixie)
+    assert "as duplicates; a proof needs the source's option message-id=new" in stop_reason(nixie)
 
 
 def test_a_destination_whose_dead_letters_are_not_collected_gets_a_warning(nixie, broker):
@@ -93,6 +115,14 @@ def test_the_settings_give_the_period_and_a_healthy_plan_has_no_warning(nixie, b
     assert "which has 2 subscriptions" in nixie.warnings()
 
 
+@pytest.mark.parametrize("choice, text", [("new", "a new MessageId, sequence number"), ("keep", "a new sequence number")])
+def test_the_plan_says_what_a_consumer_will_see_differently(nixie, broker, choice, text):
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1, options={"message-id": choice, **broker.with_settings})
+    note, = nixie.plan_findings()
+    assert note["code"] == "broker_note" and f"{broker.work} will see {text}" in note["message"]
+
+
 def test_findings_about_queues(nixie, broker):
     names = {kind: broker.declare(f"{broker.work}-{kind}") for kind in ("gone", "closed", "deaf", "sessions", "forwards", "diverts")}
     for name in names.values():
@@ -109,6 +139,8 @@ def test_findings_about_queues(nixie, broker):
                  "{sessions} requires sessions", f"does not collect the dead letters of {broker.work},",
                  "{diverts} forwards its dead letters to " + broker.work):
         assert text.format(**names) in warnings
+    refusing = str([finding for finding in nixie.plan_findings() if finding.get("missing")])
+    assert {kind for kind, name in names.items() if name in refusing} == {"gone", "closed", "sessions"}
     nixie.add(dead=list(names.values()))
     assert f"{names['forwards']} forwards its messages, so" in nixie.warnings()
 
