@@ -1,6 +1,7 @@
 #include "sources/pubsub/destinations.h"
 
 #include "sources/pubsub/audience.h"
+#include "sources/room.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -95,6 +96,15 @@ static void review_second_failure(const struct review *v, const struct remote_su
                                   name, topic, s->retry_ms / 1000);
 }
 
+static void review_retention(const struct review *v, const struct remote_subscription *s) {
+    if (!s->is_hidden && v->destination->letters > (uint64_t)room_first_burst(s->retention_ms))
+        source_destination_report(
+            v->destination, FINDING_NOTE,
+            "The subscription %s deletes a message after %" PRId64
+            " seconds. Pub/Sub shows no backlog, so only the steps of a job with a sample keep letters from expiring there.",
+            s->name.text, s->retention_ms / 1000);
+}
+
 static void review_addressee(const struct review *v) {
     const struct remote_subscription *s = v->audience->members;
     const char *topic = v->audience->topic.text;
@@ -137,7 +147,7 @@ static void review(const struct review *v) {
     struct source_destination *d = v->destination;
     if (d->is_return && a->topic.text[0] == '\0') {
         source_destination_report(
-            d, FINDING_WARNING,
+            d, FINDING_MISSING,
             "The subscription %.*s or its topic does not exist, or the credentials may not view it.",
             (int)d->topic.n, d->topic.p);
         return;
@@ -147,6 +157,12 @@ static void review(const struct review *v) {
                                   (int)d->topic.n, d->topic.p);
         return;
     }
+    source_destination_report(
+        d, FINDING_NOTE,
+        "The subscribers of %s will see a new message id and publish time, and the delivery attempts start again.",
+        a->topic.text);
+    for (size_t i = 0; !d->is_return && i < pubsub_audience_consumers(a); i++)
+        review_retention(v, &a->members[i]);
     const size_t others = review_others(v);
     if (a->rejection != 0)
         source_destination_report(

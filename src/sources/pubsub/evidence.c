@@ -1,6 +1,6 @@
 /* Pub/Sub's API shows no backlog, and a Pull would take messages from the application. Cloud Monitoring records the age
  * of a subscription's oldest unacknowledged message. Everything published before that message was acknowledged or
- * dead-lettered, however busy the subscription is. */
+ * dead-lettered, however busy the subscription is, unless it has expired. */
 #include "sources/pubsub/evidence.h"
 
 #include "base/clock.h"
@@ -25,11 +25,16 @@ enum {
     POLL_MS = 5000,
 };
 
-/* The state of a cohort. The names of the subscriptions that have yet to settle it follow. */
+/* The state of a cohort. The subscriptions that have yet to settle it follow. */
 struct observation {
     int64_t sent_at;
     int64_t poll_at;            /* on clock_awake_ms() */
     struct backlog_point point; /* the newest of the last of those subscriptions */
+};
+
+struct receiver {
+    struct resource_name name;
+    int64_t retention_ms;
 };
 
 struct backlog_point pubsub_evidence_read(const struct json *reply) {
@@ -113,8 +118,9 @@ static bool begin(struct pubsub_client *c, struct source_cohort *cohort) {
         buf_add(&cohort->state, &o, sizeof o);
         for (size_t i = 0; i < pubsub_audience_consumers(&a); i++) {
             is_hidden |= a.members[i].is_hidden;
+            const struct receiver receiver = {a.members[i].name, a.members[i].retention_ms};
             if (pubsub_examples_accepted(d, &a.members[i]) > 0)
-                buf_add(&cohort->state, &a.members[i].name, sizeof a.members[i].name);
+                buf_add(&cohort->state, &receiver, sizeof receiver);
         }
         cohort->retry_ms = pubsub_audience_retry_ms(&a);
         if (is_hidden)
@@ -130,12 +136,12 @@ static bool begin(struct pubsub_client *c, struct source_cohort *cohort) {
     return ok;
 }
 
+/* The usual delay of the metric is no observation period, or a job without a sample would end before its proof. */
 static void report_waiting(const struct observation *o, const struct resource_name *subscription,
                            struct source_cohort *cohort) {
     const int64_t now = clock_now_ms();
-    const int64_t progress = now < o->sent_at + DELAY_MS && o->point.at <= o->sent_at + MARGIN_MS
-                                 ? now
-                                 : o->point.settled_before;
+    const bool is_early = now < o->sent_at + DELAY_MS && o->point.at <= o->sent_at + MARGIN_MS;
+    const int64_t progress = is_early ? now : o->point.settled_before;
     if (llabs(progress - cohort->progress) > 1000) /* ages are whole seconds */
         cohort->progress = progress;
     if (o->point.at > o->sent_at + MARGIN_MS)
@@ -145,7 +151,7 @@ static void report_waiting(const struct observation *o, const struct resource_na
             subscription->text);
     else
         source_cohort_conclude(
-            cohort, EVIDENCE_PENDING,
+            cohort, is_early ? EVIDENCE_IDLE : EVIDENCE_PENDING,
             "Cloud Monitoring has no data about the subscription %s from after the letters",
             subscription->text);
 }
@@ -156,10 +162,19 @@ bool pubsub_evidence_observe(struct pubsub_client *c, struct source_cohort *coho
     if (cohort->state.n == 0)
         return true;
     struct observation *o = (void *)cohort->state.p;
-    const struct resource_name *names = (const void *)(o + 1);
-    size_t count = (cohort->state.n - sizeof *o) / sizeof *names;
+    const struct receiver *receivers = (const void *)(o + 1);
+    size_t count = (cohort->state.n - sizeof *o) / sizeof *receivers;
+    for (size_t i = 0; i < count; i++) {
+        if (!evidence_may_have_expired(cohort->age_ms, receivers[i].retention_ms))
+            continue;
+        source_cohort_conclude(
+            cohort, EVIDENCE_UNAVAILABLE,
+            "the letters may have expired in the subscription %s; a proof needs a longer messageRetentionDuration",
+            receivers[i].name.text);
+        return true;
+    }
     while (count > 0 && clock_awake_ms() >= o->poll_at) {
-        struct rest_request *r = query(c, &names[count - 1]);
+        struct rest_request *r = query(c, &receivers[count - 1].name);
         const bool ok = has_succeeded(r), is_rejected = pubsub_request_is_rejected(r);
         o->point = pubsub_evidence_read(r->reply);
         rest_request_free(r);
@@ -168,12 +183,12 @@ bool pubsub_evidence_observe(struct pubsub_client *c, struct source_cohort *coho
         if (!ok)
             return is_rejected;
         if (o->point.settled_before > o->sent_at + MARGIN_MS)
-            cohort->state.n = sizeof *o + --count * sizeof *names;
+            cohort->state.n = sizeof *o + --count * sizeof *receivers;
         else
             o->poll_at = clock_awake_ms() + POLL_MS;
     }
     if (count > 0) {
-        report_waiting(o, &names[count - 1], cohort);
+        report_waiting(o, &receivers[count - 1].name, cohort);
     } else {
         cohort->evidence = EVIDENCE_PROVEN;
         cohort->retry_ms = 0; /* a settled message is not retried */

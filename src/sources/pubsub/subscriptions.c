@@ -11,7 +11,9 @@ enum {
     ATTEMPTS_DEFAULT = 5,
     ATTEMPTS_MAX = 100,
     DELAY_SECONDS_DEFAULT = 10,
-    DELAY_SECONDS_MAX = 600
+    DELAY_SECONDS_MAX = 600,
+    RETENTION_SECONDS_DEFAULT = 7 * 86400,
+    RETENTION_SECONDS_MAX = 31 * 86400,
 };
 
 struct discovery {
@@ -28,11 +30,25 @@ static int64_t read_count(const struct json *object, const char *name, int64_t f
 }
 
 /* A duration such as "1.5s". */
+static int64_t read_duration_ms(const struct json *object, const char *name,
+                                double fallback_seconds, double max_seconds) {
+    const struct span text = member_text(object, name);
+    const double seconds = text.n > 0 ? strtod((const char *)text.p, NULL) : fallback_seconds;
+    return seconds > 0 ? (int64_t)(MIN(seconds, max_seconds) * 1000) : 0;
+}
+
 static int64_t read_backoff_ms(const struct json *policy, const char *name,
                                double fallback_seconds) {
-    const struct span text = member_text(policy, name);
-    const double seconds = text.n > 0 ? strtod((const char *)text.p, NULL) : fallback_seconds;
-    return seconds > 0 ? (int64_t)(MIN(seconds, DELAY_SECONDS_MAX) * 1000) : 0;
+    return read_duration_ms(policy, name, fallback_seconds, DELAY_SECONDS_MAX);
+}
+
+/* A message stays for as long as the subscription or its topic retains it. */
+static int64_t read_retention_ms(const struct json *resource) {
+    const int64_t own = read_duration_ms(resource, "messageRetentionDuration",
+                                         RETENTION_SECONDS_DEFAULT, RETENTION_SECONDS_MAX),
+                  of_topic = read_duration_ms(resource, "topicMessageRetentionDuration", 0,
+                                              RETENTION_SECONDS_MAX);
+    return MAX(own, of_topic);
 }
 
 /* Each attempt can last until the ack deadline. The backoff is exponential; its factor is assumed to be 2. */
@@ -61,6 +77,7 @@ struct remote_subscription pubsub_subscription_read(const char *project,
         .topic = pubsub_name_read(project, PUBSUB_TOPICS, member_text(resource, "topic")),
         .dead_letter_topic =
             pubsub_name_read(project, PUBSUB_TOPICS, member_text(policy, "deadLetterTopic")),
+        .retention_ms = read_retention_ms(resource),
         .is_detached = member_is_true(resource, "detached"),
         .is_ordered = member_is_true(resource, "enableMessageOrdering")};
     s.cannot_be_pulled = member_text(json_get(resource, "pushConfig"), "pushEndpoint").n > 0 ||

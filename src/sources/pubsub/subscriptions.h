@@ -16,7 +16,8 @@ struct remote_subscription {
     char filter[ATTRIBUTE_FILTER_BYTES_MAX + 1];
     int64_t
         retry_ms; /* from a message's first delivery to its death; 0 without a dead-letter policy */
-    bool is_hidden; /* the credentials may not view it */
+    int64_t retention_ms; /* after which an unacknowledged message is deleted */
+    bool is_hidden;       /* the credentials may not view it */
     bool is_detached;
     bool cannot_be_pulled; /* it pushes, exports or is detached */
     bool is_ordered;

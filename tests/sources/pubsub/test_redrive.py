@@ -79,6 +79,21 @@ def test_a_filter_keeps_a_redrive_to_the_subscription_where_it_failed(nixie, bro
     assert broker.take("elsewhere", 1) == numbered(1)
 
 
+def test_the_plan_says_what_a_subscriber_will_see_differently_and_that_letters_can_expire(nixie, broker):
+    collect_failures(nixie, broker, 6)
+    note, = nixie.plan_findings()
+    assert note["code"] == "broker_note" and "will see a new message id and publish time" in note["message"]
+    replace_work(broker, messageRetentionDuration="600s")
+    assert "deletes a message after 600 seconds" in str(nixie.plan_findings())
+
+
+def test_a_return_to_a_deleted_subscription_is_reported_as_missing(nixie, broker):
+    collect_failures(nixie, broker, 1)
+    broker.call("DELETE", f"subscriptions/{broker.dlq}")
+    plan = nixie.call("POST", "/sources/orders/return", {"all": True, "dry_run": True})
+    assert any(finding.get("missing") for finding in plan["warnings"]), plan
+
+
 def test_the_plan_checks_every_destination(nixie, broker):
     topics = [broker.declare(f"topic-{i}") for i in range(40)]
     for topic in topics:
@@ -138,6 +153,29 @@ def test_a_sample_passes_once_the_backlog_is_newer(nixie, broker, proxy, monitor
     assert start < end
     assert "subscription/oldest_unacked_message_age" in query["filter"]
     assert not [r for r in proxy.requests if r.path.endswith(f"/{broker.work}:pull")]
+
+
+def test_a_job_without_a_sample_waits_for_the_metric_that_can_prove_it(nixie, broker, proxy, monitoring):
+    collect_failures(nixie, broker, observe_seconds=1)
+    del monitoring[broker.work]
+    job = nixie.redrive()
+    eventually(lambda: proxy.bodies("timeSeries"))
+    nixie.wait_for_job(job, lambda job: "has no data" in str(job["waiting_for"]))
+    monitoring[broker.work] = 0  # Nixie asks again after several observation periods
+    assert outcome(nixie, job)["unverified"] == 0
+
+
+@pytest.mark.parametrize("topic_retention", [None, "600s"])
+def test_the_metric_proves_nothing_after_the_retention_period(nixie, broker, proxy, monitoring, topic_retention):
+    def describe(body, forward):
+        status, reply = forward(body)
+        return status, reply | {"messageRetentionDuration": "0.1s", "topicMessageRetentionDuration": topic_retention}
+
+    collect_failures(nixie, broker, observe_seconds=1)
+    proxy.hooks[broker.work] = describe
+    job = outcome(nixie, nixie.redrive(sample=1))
+    assert (job["state"], job["sent"], job["unverified"]) == (("done", 3, 0) if topic_retention else ("stopped", 1, 1))
+    assert topic_retention or job["missing_proof"].endswith("a proof needs a longer messageRetentionDuration")
 
 
 @pytest.mark.parametrize("fault, reason", [("backlog", "has not acknowledged"), ("metric", "monitoring.viewer"),
