@@ -78,13 +78,13 @@ static int64_t count_taken_in_half(const struct room *r, int64_t ttl_ms, int64_t
 }
 
 static void review_burst(struct room *r, int64_t ttl_ms, int64_t now) {
-    const int64_t size = r->stalls > 0 ? 1 : MAX(ttl_ms / 2 / ASSUMED_MESSAGE_MS, 1);
+    const int64_t size = r->stalls > 0 ? 1 : room_first_burst(ttl_ms);
     if (r->own > 0 && r->resume_at == 0 && now - MAX(r->burst_at, r->taken_at) >= ttl_ms / 2) {
         r->stalls = MIN(r->stalls + 1, STALLS_MAX);
         r->resume_at = now + (MAX(ttl_ms, READING_VALID_MS) << r->stalls);
         r->burst = 0;
-    } else if (r->own == 0 && now >= r->resume_at) {
-        r->burst = r->stalls > 0 ? 1 : room_first_burst(ttl_ms);
+    } else if (r->own <= size / 2 && now >= r->resume_at) {
+        r->burst = size - r->own;
         r->burst_at = now;
         r->resume_at = 0;
     }

@@ -218,6 +218,14 @@ def test_a_sent_letter_is_shown_whole_and_needs_force(nixie):
     assert "remains as a kept copy" in nixie.cli.run(*edit, "--force").stderr
 
 
+def test_a_letter_that_is_sent_again_during_its_observation_has_no_proof(nixie):
+    id, = nixie.fill(1, observe_seconds=3600)
+    job = nixie.redrive()
+    nixie.wait(sent=1)
+    nixie.cli.ok("replay", "orders", str(id), "--force")
+    assert nixie.job(job)["unverified"] == 1
+
+
 def test_unknown_attempts_and_the_effect_of_a_removal_are_shown(nixie):
     nixie.fill(1)
     header, row = (line.split() for line in nixie.cli.table("dead", "orders"))

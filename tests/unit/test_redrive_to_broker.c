@@ -294,6 +294,25 @@ static void a_lane_recovers_when_its_failed_letter_returns(void) {
     end();
 }
 
+static void a_destination_without_room_has_not_failed(void) {
+    begin();
+    store(letter("orders", "a"), 2);
+    const uint32_t number = redrive((struct job_new){0});
+    struct send_round round = take_round();
+    finish(&round, ROUND_FAILED);
+    pass(BACKOFF_MS);
+    round = take_round();
+    round.obstacle = span_str("it is full");
+    finish(&round, ROUND_UNTRIED);
+    CHECK(engine_lanes_error(rig.engine, NAME) == NULL);
+    CHECK(span_equal_str(job(number).waiting_for, "it is full"));
+    CHECK(!rig_begin_round(&rig, NAME, &round));
+    pass(100);
+    CHECK_EQ(send_all(), 2);
+    CHECK(!contains(job(number).waiting_for, "it is full"));
+    end();
+}
+
 /* -- samples ------------------------------------------------------------------------------------- */
 
 static uint32_t send_sample(struct job_new options) {
@@ -469,6 +488,7 @@ int main(void) {
     RUN(stop_if_holds_the_letters_that_wait_in_a_lane);
     RUN(a_job_that_began_before_its_source_was_added_strands_no_letter);
     RUN(a_lane_recovers_when_its_failed_letter_returns);
+    RUN(a_destination_without_room_has_not_failed);
     RUN(an_option_lets_silence_pass);
     RUN(letters_that_go_to_workers_are_no_evidence);
     RUN(returns_without_headers_are_recognized_by_their_content);

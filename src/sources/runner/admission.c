@@ -46,12 +46,10 @@ static bool read_broker(struct admission *a, const struct connector *connector, 
         a->room.read_at != 0 ? a->room.load : (struct destination_load){.settled = -1};
     if (!connector->read_load(writer, deliveries, &load))
         return false;
-    if (load.messages >= 0) {
+    if (load.messages >= 0)
         room_note_reading(&a->room, &a->limits, &load, clock_awake_ms());
-    } else { /* the send reports a missing queue */
-        a->limits = DESTINATION_UNLIMITED;
-        a->limits_read_at = 0;
-    }
+    else /* the send reports a missing queue */
+        a->limits.messages_max = a->limits.bytes_max = a->limits.ttl_ms = -1;
     return true;
 }
 

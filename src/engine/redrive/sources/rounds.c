@@ -329,6 +329,10 @@ static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
     if (s && (r->outcome == ROUND_UNTRIED || r->outcome == ROUND_FAILED)) {
         l->is_in_flight = false;
         all->has_withdrawals |= l->is_withdrawn;
+        if (r->outcome == ROUND_UNTRIED && l->lane->obstacle) { /* the broker answers again */
+            l->lane->failed -= l->backoff_ms > 0;
+            l->backoff_ms = 0;
+        }
         if (r->outcome == ROUND_UNTRIED)
             return OK;
         l->may_be_repeat |= !r->is_deferred;
