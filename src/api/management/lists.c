@@ -69,12 +69,13 @@ struct consumer_details {
     struct span queue;
 };
 
+/* The rest of a consumer needs more rights than its queue. */
 static void add_consumer_details(void *ctx, const struct consumer_info *c) {
     const struct consumer_details *details = ctx;
     if (!span_equal(c->queue, details->queue))
         return;
     json_begin(details->writer, '{');
-    write_consumer(details->writer, c);
+    view_flag(details->writer, "ack_required", c->requires_ack);
     json_end(details->writer, '}');
 }
 

@@ -18,8 +18,8 @@ def task(**options):
 def test_a_redrive_resets_the_count_and_recognizes_the_next_death(nixie, broker):
     broker.put(broker.dlq, [task(retries=20, max_retries=20)])
     nixie.collect(1, observe_seconds=None, options={"default-topic": broker.work})
-    assert "retries of unknown length" in str(nixie.redrive(dry_run=True)["warnings"])
-    job = nixie.redrive()
+    assert "With --observe, those after the sample get all their retries" in str(nixie.redrive(dry_run=True)["warnings"])
+    job = nixie.redrive(observe_seconds=3600)
     [sent] = broker.take(broker.work, 1)
     assert json.loads(base64.b64decode(sent))["options"] == {"max_retries": 20}
     broker.put(broker.dlq, [task(retries=20, max_retries=20, traceback="another")])  # its retries have dropped all headers
@@ -46,7 +46,7 @@ def test_a_sample_of_all_letters_keeps_the_count_too(nixie, broker, members):
 def test_the_command_says_that_a_failure_can_arrive_after_the_job(nixie, broker):
     broker.put(broker.dlq, [task(retries=20)])
     nixie.collect(1, observe_seconds=1, options={"default-topic": broker.work})
-    assert "--sample or --hold" in str(nixie.redrive(dry_run=True)["warnings"])
+    assert "The others get all their retries again" in str(nixie.redrive(dry_run=True)["warnings"])
     job = nixie.redrive(without_evidence=True)
     eventually(lambda: nixie.call("GET", f"/redrives/{job['id']}")["state"] == "done")
     shown = run("jobs", str(job["id"]), "-o", "table", env=server_env(nixie.server))
