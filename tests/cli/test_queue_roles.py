@@ -6,9 +6,9 @@ from lib.jobs import Jobs, bury
 from lib.server import run
 
 
-def nixie(server, *arguments, **env):
+def nixie(server, *arguments, status=0, **env):
     done = run("--server", f"http://127.0.0.1:{server.port}", *arguments, env=env)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == status, done.stdout + done.stderr
     return done.stdout + done.stderr
 
 
@@ -30,6 +30,6 @@ def test_letters_that_were_passed_on_are_no_successes(start):
     message = work.claim()
     client.queue("reporting").enqueue(message["payload"])
     work.succeed(message)
-    report = nixie(server, "jobs", job["id"], "--watch", "-o", "table")
+    report = nixie(server, "jobs", job["id"], "--watch", "-o", "table", status=3)
     assert "1 passed on" in report and "succeeded" not in report
     assert "0, 1 passed on" in nixie(server, "jobs", "-o", "table")

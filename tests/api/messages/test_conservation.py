@@ -38,13 +38,14 @@ def test_step_by_step(queue):
 def test_a_long_random_walk(queue, seed):
     rng = random.Random(seed)
     queue.put(max_retries=2, retention={"dead_seconds": 500, "succeeded_seconds": 50, "succeeded_max": 5}, lease_seconds=20)
-    now = 0
+    now, expiring = 0, set()
     for _ in range(300):
         now += rng.choice([0, 0, 0, 1, 5, 30])
         step = rng.randrange(8)
         if step < 2:
-            queue.batch([{"payload": str(now), **({"ttl_seconds": 40} if rng.random() < 0.2 else {})}
-                         for _ in range(rng.randrange(1, 5))], now=at(now))
+            batch = [{"payload": str(now), **({"ttl_seconds": 40} if rng.random() < 0.2 else {})} for _ in range(rng.randrange(1, 5))]
+            ids = queue.batch(batch, now=at(now))["ids"]
+            expiring.update(id for id, message in zip(ids, batch, strict=True) if "ttl_seconds" in message)
         elif step < 6:
             for m in queue.claim_many(rng.randrange(1, 4), now=at(now)):
                 verb = rng.choice(["succeed", "fail", "release", "extend", None])
@@ -52,7 +53,7 @@ def test_a_long_random_walk(queue, seed):
                     queue.act(m, verb, now=at(now))
         else:
             for d in queue.list(now=at(now), status="dead", limit=2):
-                queue.replay(d, now=at(now), force=True)
+                queue.replay(d, now=at(now), force=True, expect=(200, 429) if d["id"] in expiring else 200)
         terms(queue, at(now))
     info = queue.info()
     by_state = {s: len(queue.list(status=s, limit=1000)) for s in ("pending", "processing", "dead", "succeeded")}
