@@ -154,9 +154,10 @@ struct settle {
     struct lease_origin origin; /* named by that token */
     int64_t
         delay_ms; /* fail, requeue: instead of the usual wait; release: until due again; -1 = not given */
-    int64_t lease_ms; /* extend: from now; 0 = the queue's */
-    bool permanent;   /* fail: dead at once */
-    bool is_final;    /* reject: asks for a dead letter, so `protect` alone does not retry it */
+    int64_t lease_ms;  /* extend: from now; 0 = the queue's */
+    bool permanent;    /* fail: dead at once */
+    bool is_final;     /* reject: asks for a dead letter, so `protect` alone does not retry it */
+    bool is_automatic; /* succeed: on delivery, because its consumer does not acknowledge */
     /* succeed, extend: also when its lease ran out since: while it waits again, or whoever has it now */
     bool is_late;
     bool is_void_after_replay; /* is_late does not reach across a replay, redrive or move */

@@ -261,8 +261,10 @@ struct destination_limits {
 
 /* A reading of a destination that has a length limit or a time to live. */
 struct destination_load {
-    int64_t messages;        /* that count against these limits; -1: the broker does not tell */
-    int64_t message_bytes;   /* their average size; 0: unknown */
+    int64_t messages; /* -1: the broker does not tell */
+    int64_t waiting;  /* the part that no consumer holds, without any lag; -1: not distinguished */
+    int64_t prefetch; /* with `waiting`: the most that consumers can hold; -1: unknown */
+    int64_t message_bytes;   /* the average size; 0: unknown */
     int64_t total_bytes;     /* they take at most so much; 0: unknown */
     int64_t lag_ms;          /* until `messages` includes a send */
     bool includes_delivered; /* `messages` falls only when a consumer settles one */

@@ -159,7 +159,8 @@ def test_connections_and_consumers(api, node):
         assert (consumer["consumer_tag"], consumer["prefetch_count"], consumer["queue"]["name"]) == ("tag", 7, "q")
         assert api("GET", "connections/" + consumer["channel_details"]["connection_name"]) == shown
         assert api("GET", "queues/%2F/q")["consumers"] == 1
-        assert [api("GET", f"queues/%2F/{name}")["consumer_details"] for name in ("q", "mine")] == [[{"ack_required": True}], []]
+        assert [api("GET", f"queues/%2F/{name}")["consumer_details"] for name in ("q", "mine")] == [
+            [{"ack_required": True, "prefetch_count": 7}], []]
         api.get("mine", expect=400)
         api("DELETE", "queues/%2F/q?if-unused=true", expect=400)
         api("DELETE", "queues/%2F/q")

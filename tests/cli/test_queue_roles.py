@@ -31,5 +31,5 @@ def test_letters_that_were_passed_on_are_no_successes(start):
     client.queue("reporting").enqueue(message["payload"])
     work.succeed(message)
     report = nixie(server, "jobs", job["id"], "--watch", "-o", "table", status=3)
-    assert "1 passed on" in report and "succeeded" not in report
-    assert "0, 1 passed on" in nixie(server, "jobs", "-o", "table")
+    assert "1 unverified" in report and "1 succeeded" not in report
+    assert "0, 1 unverified" in nixie(server, "jobs", "-o", "table")

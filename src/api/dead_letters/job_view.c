@@ -123,7 +123,7 @@ static void put_broker_warnings(const struct job_view *j, struct json_writer *w)
     if (warnings->equal_contents > 0)
         put_warning(w, "equal_content",
                     "%s of these letters have the content of a new dead letter of another topic, "
-                    "which may be a later stage; the job continues",
+                    "which may be a later stage; they count as unverified",
                     number_grouped(warnings->equal_contents).text);
     if (warnings->is_source_paused && !j->is_return)
         put_warning(w, "paused", "the source %.*s is paused: letters will wait until it is resumed",

@@ -76,6 +76,7 @@ static void add_consumer_details(void *ctx, const struct consumer_info *c) {
         return;
     json_begin(details->writer, '{');
     view_flag(details->writer, "ack_required", c->requires_ack);
+    view_number(details->writer, "prefetch_count", c->prefetch);
     json_end(details->writer, '}');
 }
 

@@ -15,14 +15,14 @@
 enum { PAGE = 100 };
 
 static void add_good(struct out *o, const struct json *job) {
-    const unsigned long long passed_on = job_passed_on(job);
+    const unsigned long long unverified = job_locally_unverified(job);
     char text[64];
     if (json_get(job, "outbound") != NULL) {
         (void)snprintf(text, sizeof text, "%llu %s",
                        (unsigned long long)job_number(job, "not_returned"), job_done_words(job));
-    } else if (passed_on > 0) {
-        (void)snprintf(text, sizeof text, "%llu, %llu passed on",
-                       (unsigned long long)job_number(job, "succeeded"), passed_on);
+    } else if (unverified > 0) {
+        (void)snprintf(text, sizeof text, "%llu, %llu unverified",
+                       (unsigned long long)job_number(job, "succeeded"), unverified);
     } else {
         out_cell_member(o, job, job_done_member(job));
         return;
@@ -359,7 +359,7 @@ const struct command jobs_command = {
     .usage = "[ID [--watch] [--pause | --resume | --cancel | --undo] [options]]",
     .help =
         "Ctrl-C stops watching but does not stop the job. With --watch, the exit status is 0 if all messages\n"
-        "succeeded, were passed on or were discarded, and 3 otherwise or if the job stopped automatically.\n",
+        "have proof of success or were discarded, and 3 otherwise or if the job stopped automatically.\n",
     .examples = "  nixie jobs\n"
                 "  nixie jobs 7 --watch\n"
                 "  nixie jobs 7 --rate 10 --reason 'the provider is slow'\n",

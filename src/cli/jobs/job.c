@@ -36,7 +36,7 @@ const char *job_done_words(const struct json *job) {
                                              : "ok";
 }
 
-uint64_t job_passed_on(const struct json *job) {
+uint64_t job_locally_unverified(const struct json *job) {
     return json_get(job, "outbound") ? 0 : job_number(job, "unverified");
 }
 
@@ -103,7 +103,7 @@ void job_add_counts(const struct json *job, struct buf *out) {
         add_count(job_number(job, "sent"), "sent", out);
         add_rare(job_number(job, "unsent"), "unsent", out);
         add_count(job_number(job, job_done_member(job)), job_done_words(job), out);
-        add_rare(job_passed_on(job), "passed on", out);
+        add_rare(job_locally_unverified(job), "unverified", out);
         add_count(job_number(job, "died_again"), "died", out);
         add_rare(sent_and_open(job), "open", out);
         add_rare(job_number(job, "taken"), "taken", out);
@@ -179,8 +179,8 @@ int job_exit_code(const struct json *job) {
     if (selected == 0)
         return CLI_NOT_FOUND;
     const uint64_t duplicates = member_is_true(job, "once") ? job_number(job, "discarded") : 0;
-    const uint64_t done = job_number(job, job_done_member(job)) + job_passed_on(job) + duplicates +
-                          count_replaced(job);
+    const uint64_t done = job_number(job, job_done_member(job)) + job_locally_unverified(job) +
+                          duplicates + count_replaced(job);
     return done == selected ? CLI_DONE : CLI_PARTLY;
 }
 
@@ -214,9 +214,10 @@ static void add_rows(const struct json *job, struct buf *out) {
         {job_number(job, "succeeded"), "succeeded"},
         {job_number(job, "not_returned") - job_number(job, "unverified"),
          member_is_true(job, "return") ? "put back" : "sent and not returned"},
-        {job_number(job, "unverified") - job_passed_on(job),
+        {job_number(job, "unverified") - job_locally_unverified(job),
          "sent and not returned, but unverified: no proof that a consumer processed them"},
-        {job_passed_on(job), "passed on, so unverified: the consumer published them again"},
+        {job_locally_unverified(job),
+         "unverified: delivered, but without proof that they succeeded"},
         {job_number(job, "died_again"), "died again"},
         {sent_and_open(job), "sent, and not finished yet"},
         {job_number(job, "unsent"), "unsent: not confirmed by the broker"},

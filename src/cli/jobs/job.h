@@ -14,7 +14,7 @@ bool job_is_redrive(const struct json *job);
 const char *job_done_member(const struct json *job); /* the count of its good outcomes */
 const char *job_done_words(const struct json *job);  /* its short label */
 /* The unverified letters of a job for a local queue. */
-uint64_t job_passed_on(const struct json *job);
+uint64_t job_locally_unverified(const struct json *job);
 /* Nothing more happens to it, unless somebody resumes what stopped. */
 bool job_is_over(const struct json *job);
 /* True even if the job would skip them all when their turn comes. */

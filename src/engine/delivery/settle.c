@@ -52,6 +52,8 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now,
     if (records_detail(e, s, item))
         r.event.detail = span_cut_utf8(item->detail, LIMIT_ERROR_CLASS);
     r.event.result = result;
+    if (s->is_resent && item->is_automatic)
+        republish_note_automatic_ack(e, s);
     const bool has_copy =
         s->is_resent && (s->has_successor || slot_letter(&e->st, s)->has_doubtful_copy ||
                          republish_is_with_relay(e, s));

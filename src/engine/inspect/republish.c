@@ -289,6 +289,17 @@ void republish_note_passed_on(struct engine *e, const struct slot *s, struct cop
     text_replace(&j->sending.missing_proof, span_str(text));
 }
 
+void republish_note_automatic_ack(struct engine *e, const struct slot *s) {
+    struct job *j = republish_job_of(e, s);
+    if (!j)
+        return;
+    cast_doubt(e, s, false);
+    text_replace(
+        &j->sending.missing_proof,
+        span_str(
+            "their consumer does not acknowledge its messages, so nothing shows that it has processed them; turn off its auto-ack"));
+}
+
 static void note_lost_copy(struct engine *e, const struct slot *s, enum copy_kind kind) {
     cast_doubt(e, s, kind != COPY_PASSED_ON);
     if (s->is_resent && kind != COPY_PASSED_ON)

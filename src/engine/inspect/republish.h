@@ -71,3 +71,5 @@ void republish_note_ack(struct engine *e, const struct slot *s, const struct rec
 /* Tells the job of `s`, if any, where a copy went that it does not follow. */
 void republish_note_passed_on(struct engine *e, const struct slot *s, struct copy_route route,
                               const struct queue *to);
+/* Call before the success of a resent message whose consumer does not acknowledge. It is then no success of its job. */
+void republish_note_automatic_ack(struct engine *e, const struct slot *s);

@@ -253,7 +253,7 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
         delivery_source_unref(source);
         send_empty(c);
     } else if (no_ack) { /* the settlement takes over the reference */
-        delivery_settle(c, &d, (struct settlement){.action = SETTLE_SUCCEED});
+        delivery_settle(c, &d, (struct settlement){.action = SETTLE_SUCCEED, .is_automatic = true});
         auto_acks_add(s->consumers, 1);
     } else {
         delivery_add(c, &d);

@@ -266,7 +266,7 @@ static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) 
         else
             settler_add(all->settler, c->source, ids[i],
                         engine_claim_info(all->service->engine, ids[i]).lease,
-                        (struct settlement){.action = SETTLE_SUCCEED});
+                        (struct settlement){.action = SETTLE_SUCCEED, .is_automatic = true});
     }
     all->withdrawn_count = 0;
 }

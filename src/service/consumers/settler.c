@@ -90,6 +90,7 @@ void settler_add(struct settler *t, struct delivery_source *source, uint64_t id,
     item->tried = outcome.tried;
     item->requeue = outcome.requeue;
     item->is_final = outcome.is_final;
+    item->is_automatic = outcome.is_automatic;
     item->id = id;
     item->lease = lease;
     item->delay_ms = -1;

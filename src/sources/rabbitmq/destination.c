@@ -56,13 +56,13 @@ static void check_length(const struct rabbit_settings *s, struct source_destinat
     const uint64_t parts = d->is_return ? 1 : 2;
     const bool is_by_count = s->max_length >= 0 && count > (uint64_t)s->max_length / parts;
     if (is_by_count || (s->max_bytes >= 0 && bytes > (uint64_t)s->max_bytes / parts))
-        source_destination_report(d, d->is_return ? FINDING_WARNING : FINDING_NOTE,
-                                  "The queue %.*s has a %s of %" PRId64 ". %s", TEXT(d->topic),
-                                  is_by_count ? "max-length" : "max-length-bytes",
-                                  is_by_count ? s->max_length : s->max_bytes,
-                                  d->is_return
-                                      ? "The letters that do not fit stay in Nixie."
-                                      : "Letters are sent only while it is less than half full.");
+        source_destination_report(
+            d, d->is_return ? FINDING_WARNING : FINDING_NOTE,
+            "The queue %.*s has a %s of %" PRId64 ". %s", TEXT(d->topic),
+            is_by_count ? "max-length" : "max-length-bytes",
+            is_by_count ? s->max_length : s->max_bytes,
+            d->is_return ? "The letters that do not fit stay in Nixie."
+                         : "The letters will wait for room, so that they take at most half of it.");
 }
 
 static void check_expiry(const struct rabbit_settings *s, struct source_destination *d,

@@ -18,8 +18,9 @@ struct observation {
     int64_t ttl_ms, max_length;     /* -1: none */
     char next[RABBIT_NAME_MAX + 1]; /* the queue after a wait queue, or empty */
     bool has_left_wait_queue, has_depth_changed;
-    bool
-        may_vanish; /* the letters may still be waiting, and the source would not collect one that the queue drops */
+    bool may_vanish;    /* the source would not collect a letter that the queue drops */
+    bool are_delivered; /* the letters no longer wait in the queue */
+    uint32_t consumers; /* at the previous reading */
     struct depth_history depth;
     struct rabbit_statistics statistics;
 };
@@ -86,17 +87,19 @@ static bool read_rabbit_depth(void *ctx, struct depth_reading *ret) {
     return !query->has_failed && !rabbit_queue_is_missing(&queue) && queue.messages >= 0;
 }
 
-/* An empty queue proves nothing once it may have dropped the letters. */
+/* An empty queue proves nothing once it may have dropped the letters. A consumer that leaves returns those that it holds. */
 static void rule_out_drops(struct observation *o, const struct rabbit_request *queue,
                            struct source_cohort *cohort) {
     const bool is_old = evidence_may_have_expired(cohort->age_ms, o->ttl_ms);
     const bool is_full = o->max_length >= 0 && queue->messages >= MAX(o->max_length, 1);
-    if (o->may_vanish && (is_old || is_full))
+    o->are_delivered &= queue->consumers >= o->consumers;
+    o->consumers = queue->consumers;
+    if (o->may_vanish && !o->are_delivered && (is_old || is_full))
         source_cohort_conclude(
             cohort, EVIDENCE_UNAVAILABLE,
             "the letters may have %s the queue %.*s; a dead-letter exchange that leads to this source would show that",
             is_old ? "expired in" : "been pushed out of", TEXT(queue->queue));
-    o->may_vanish &= queue->messages > 0 && o->statistics.caught_up_at == 0;
+    o->are_delivered |= queue->messages == 0 || o->statistics.caught_up_at != 0;
 }
 
 /* False if the connection has failed. */

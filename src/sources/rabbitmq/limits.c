@@ -51,27 +51,35 @@ bool rabbit_limits_read(struct rabbit_client *c, const struct source_delivery *f
     return limits->ttl_ms < 0 || exempt_wait_queue(c, &d, limits);
 }
 
+static void apply_figures(const struct rabbit_figures *f, const struct rabbit_request *queue,
+                          struct destination_load *load) {
+    load->messages = f->ready + f->unacknowledged;
+    load->lag_ms = RABBIT_STATISTICS_DELAY_MS;
+    load->settled = f->acknowledgements + f->auto_acknowledgements;
+    load->message_bytes = f->message_bytes;
+    load->lacks_consumer = queue->messages >= 0 && queue->consumers == 0 && !f->is_polled;
+    const bool knows_consumers = f->consumers == queue->consumers && !f->is_polled;
+    load->prefetch = load->lacks_consumer ? 0 : knows_consumers ? f->prefetch : -1;
+}
+
+/* AMQP counts the ready messages at once. Only the statistics, which lag, show those that consumers hold. */
 bool rabbit_load_read(struct rabbit_client *c, const struct source_delivery *first,
                       struct destination_load *load) {
     struct rabbit_request queue = rabbit_count_request(first->topic);
     if (!rabbit_requests_run(c, &queue, 1))
         return false;
-    load->messages = queue.messages;
-    load->lacks_consumer = false;
-    const bool has_no_subscriber = queue.messages >= 0 && queue.consumers == 0;
-    const bool is_refused = rabbit_count_is_refused(&queue);
     const int64_t now = clock_awake_ms();
+    const bool has_changed = load->lacks_consumer != (queue.consumers == 0) && load->prefetch != -1;
     struct rabbit_figures f;
-    if (!is_refused && !has_no_subscriber && now - load->statistics_at < FIGURES_VALID_MS)
-        return true;
-    load->statistics_at = now;
-    if (!rabbit_figures_read(c, first->topic, &f))
-        return true;
-    load->settled = f.acknowledgements + f.auto_acknowledgements;
-    load->message_bytes = f.message_bytes;
-    load->lacks_consumer = has_no_subscriber && !f.is_polled;
-    load->lag_ms = is_refused ? RABBIT_STATISTICS_DELAY_MS : 0;
-    if (is_refused)
-        load->messages = f.ready;
+    if (has_changed || now - load->statistics_at >= FIGURES_VALID_MS) {
+        *load = (struct destination_load){
+            .waiting = -1, .prefetch = -1, .settled = -1, .statistics_at = now};
+        if (rabbit_figures_read(c, first->topic, &f))
+            apply_figures(&f, &queue, load);
+    }
+    if (load->lag_ms == 0 || rabbit_queue_is_missing(&queue))
+        load->messages = queue.messages;
+    else
+        load->waiting = queue.messages;
     return true;
 }

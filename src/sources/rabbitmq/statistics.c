@@ -25,7 +25,7 @@ bool rabbit_figures_read(const struct rabbit_client *c, struct span name,
             : rabbit_management_queue(
                   c, name,
                   "messages,messages_ready,messages_unacknowledged,messages_delayed,message_bytes,message_stats,reductions,"
-                  "consumer_details.ack_required");
+                  "consumer_details.ack_required,consumer_details.prefetch_count,arguments,messages_ready_high");
     const struct json *counters = json_get(queue, "message_stats"),
                       *consumers = member_array(queue, "consumer_details");
     const int64_t messages = read_count(queue, "messages");
@@ -44,7 +44,14 @@ bool rabbit_figures_read(const struct rabbit_client *c, struct span name,
                      0};
     ret->delayed =
         MAX(read_count(queue, "messages_delayed"), messages - ret->ready - ret->unacknowledged);
+    ret->has_priorities = read_count(json_get(queue, "arguments"), "x-max-priority") +
+                              read_count(queue, "messages_ready_high") >
+                          0;
+    ret->consumers = (int64_t)json_count(consumers);
     for (size_t i = 0; i < json_count(consumers); i++) {
+        const int64_t prefetch =
+            MIN(read_count(json_at(consumers, i), "prefetch_count"), UINT16_MAX);
+        ret->prefetch = prefetch == 0 || ret->prefetch < 0 ? -1 : ret->prefetch + prefetch;
         const struct json *is_required = json_get(json_at(consumers, i), "ack_required");
         ret->has_auto_ack |= json_is(is_required, JSON_BOOL) && !json_bool(is_required);
     }
@@ -94,8 +101,10 @@ static void conclude_caught_up(struct rabbit_statistics *s, const struct rabbit_
     const bool is_looping = !s->is_quiet && s->redelivered_at != 0 &&
                             now - s->redelivered_at < RABBIT_STATISTICS_DELAY_MS;
     const char *doubt =
-        f->delayed > 0 ? ", but the letters may be among its delayed messages"
-        : is_looping   ? ", but keep requeuing messages, which may be the letters"
+        s->has_priorities && !s->has_emptied
+            ? ", but messages of a higher priority may have passed the letters"
+        : f->delayed > 0 ? ", but the letters may be among its delayed messages"
+        : is_looping     ? ", but keep requeuing messages, which may be the letters"
         : !s->is_released
             ? ", but hold more unacknowledged ones than before, which may be the letters"
             : "";
@@ -106,10 +115,13 @@ static void conclude_caught_up(struct rabbit_statistics *s, const struct rabbit_
         (int)queue.n, queue.p, doubt);
 }
 
-static void note_figures(struct rabbit_statistics *s, const struct rabbit_figures *f, int64_t now) {
-    if (!s->has_first)
+static void note_figures(struct rabbit_statistics *s, const struct rabbit_figures *f, int64_t ready,
+                         int64_t now) {
+    if (!s->has_first) {
         s->first = *f;
-    else if (f->redeliveries > s->redeliveries)
+        s->first_ready = ready;
+    }
+    if (s->has_first && f->redeliveries > s->redeliveries)
         s->redelivered_at = now;
     s->has_first = true;
     s->redeliveries = f->redeliveries;
@@ -117,8 +129,28 @@ static void note_figures(struct rabbit_statistics *s, const struct rabbit_figure
         s->reductions = f->reductions;
         s->snapshots++;
     }
+    s->has_priorities |= f->has_priorities;
     s->has_delayed = f->delayed > 0;
     s->has_had_delayed |= s->has_delayed;
+}
+
+/* A purge also empties a queue. The letters that were ready at the first reading must have been delivered since, but that counter can
+ * be reported later than the queue's figures, and starts again with the broker. */
+static void conclude_empty(struct rabbit_statistics *s, const struct rabbit_figures *f,
+                           struct span queue, int64_t now, struct source_cohort *cohort) {
+    const int64_t deliveries = f->deliveries - s->first.deliveries;
+    if (deliveries < 0 ||
+        deliveries >= MIN(s->first_ready, (int64_t)cohort->destination->letters)) {
+        cohort->evidence = EVIDENCE_PROVEN;
+        return;
+    }
+    if (s->undelivered_at == 0)
+        s->undelivered_at = now;
+    source_cohort_conclude(
+        cohort,
+        now - s->undelivered_at < RABBIT_STATISTICS_DELAY_MS ? EVIDENCE_IDLE : EVIDENCE_UNAVAILABLE,
+        "the queue %.*s is empty, but its messages have left without a delivery, for example by a purge",
+        (int)queue.n, queue.p);
 }
 
 static void conclude_behind(struct span queue, const char *more, struct source_cohort *cohort) {
@@ -144,17 +176,16 @@ static void conclude_without_figures(const struct rabbit_statistics *s,
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,
                                 struct span queue, int64_t ready, struct source_cohort *cohort) {
     const int64_t now = clock_awake_ms();
-    if (s->current_at == 0) {
+    if (s->current_at == 0)
         s->current_at = now + RABBIT_STATISTICS_DELAY_MS;
-        s->first_ready = ready;
-    }
+    s->has_emptied |= ready == 0;
     struct rabbit_figures f;
     s->is_current = cohort->is_settled = false;
     if (!rabbit_figures_read(c, queue, &f)) {
         conclude_without_figures(s, c, queue, cohort);
         return;
     }
-    note_figures(s, &f, now);
+    note_figures(s, &f, ready, now);
     /* A compatible broker may not report that counter. */
     s->is_current = now >= s->current_at && (s->snapshots == CURRENT_SNAPSHOT || f.reductions == 0);
     if (!s->is_current && now > s->current_at + SNAPSHOTS_MAX_MS)
@@ -171,7 +202,7 @@ void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit
                                "the statistics of the queue %.*s do not include the letters yet",
                                (int)queue.n, queue.p);
     else if (ready + f.ready + f.unacknowledged + f.delayed == 0)
-        cohort->evidence = EVIDENCE_PROVEN;
+        conclude_empty(s, &f, queue, now, cohort);
     else if (s->is_behind && f.delayed > 0)
         rabbit_conclude_delayed(queue, cohort);
     else if (s->is_behind)

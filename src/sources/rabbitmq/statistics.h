@@ -16,7 +16,9 @@ struct rabbit_figures {
         delayed; /* all others: they await a retry, or the confirmation of their dead-letter queue */
     int64_t message_bytes; /* their average */
     int64_t deliveries, redeliveries, acknowledgements, auto_acknowledgements,
-        reductions;    /* counters */
+        reductions;              /* counters */
+    int64_t consumers, prefetch; /* the sum of their limits; -1 if one has none */
+    bool has_priorities;
     bool has_auto_ack; /* a consumer */
     bool is_polled;    /* a client has used basic.get */
 };
@@ -27,7 +29,7 @@ bool rabbit_figures_read(const struct rabbit_client *c, struct span queue,
 /* All zeros before the first reading. */
 struct rabbit_statistics {
     int64_t current_at;  /* until then, the statistics are not taken to include the cohort */
-    int64_t first_ready; /* the ready messages at the first reading */
+    int64_t first_ready; /* the ready messages at the first reading with figures */
     int64_t reductions;  /* at the latest reading; it differs in each snapshot */
     unsigned snapshots;  /* the different values seen */
     int64_t deliveries;  /* at the latest reading; the counter falls when the broker restarts */
@@ -35,6 +37,8 @@ struct rabbit_statistics {
     bool is_behind;
     int64_t caught_up_at; /* the first reading at which the goal was reached; 0: none */
     bool has_first;
+    bool has_priorities, has_emptied; /* in any snapshot; at any reading, of ready messages */
+    int64_t undelivered_at;      /* since then, an empty queue has had too few deliveries; or 0 */
     struct rabbit_figures first; /* the first snapshot, which is usually older than the cohort */
     int64_t redeliveries, redelivered_at; /* the latest count, and the reading at which it rose */
     bool

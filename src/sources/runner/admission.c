@@ -43,7 +43,9 @@ static bool read_broker(struct admission *a, const struct connector *connector, 
     if (!room_needs_reading(&a->room, &a->limits, deliveries, count, clock_awake_ms()))
         return true;
     struct destination_load load =
-        a->room.read_at != 0 ? a->room.load : (struct destination_load){.settled = -1};
+        a->room.read_at != 0
+            ? a->room.load
+            : (struct destination_load){.waiting = -1, .prefetch = -1, .settled = -1};
     if (!connector->read_load(writer, deliveries, &load))
         return false;
     if (load.messages >= 0)
@@ -83,7 +85,7 @@ static void describe(const struct source_delivery *d, enum room_obstacle obstacl
             ret, SOURCE_TEXT_MAX, "%.*s %s", TOPIC(d),
             d->is_return
                 ? "has reached its length limit"
-                : "has reached half of its length limit, and the rest is kept for live messages");
+                : "is too close to its length limit, whose rest is kept for live messages; the letters follow when its consumers catch up, or the limit is raised");
         break;
     case ROOM_NO_CONSUMER:
         snprintf(ret, SOURCE_TEXT_MAX, "%.*s has no consumer, so the letters could expire there",

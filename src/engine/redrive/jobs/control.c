@@ -68,13 +68,16 @@ static uint64_t count_unproven(const struct job *j) {
 struct span job_missing_proof(const struct job *j) {
     const struct job_sending *s = &j->sending;
     const char *reason = s->missing_proof ? s->missing_proof : s->sample_obstacle;
+    if (reason == NULL && s->equal_contents > 0)
+        return span_str("new dead letters of another topic have their content");
     if (reason == NULL && j->image.without_evidence)
         return span_str("the job did not wait for evidence");
-    return span_str(reason                 ? reason
-                    : s->suspected_failure ? s->suspected_failure
-                    : j->image.is_outbound
-                        ? "the source did not see a consumer take them"
-                        : "their consumer published them again" PASSED_ON_ADVICE);
+    return span_str(
+        reason                 ? reason
+        : s->suspected_failure ? s->suspected_failure
+        : j->image.is_outbound
+            ? "the source did not see a consumer take them"
+            : "their consumer did not acknowledge them, or published them to another queue" PASSED_ON_ADVICE);
 }
 
 struct job_decision job_next(const struct engine *e, const struct job *j, enum job_event event) {
@@ -131,12 +134,13 @@ static void change_state(struct engine *e, struct job *j, int64_t now, enum job_
 
 static void finish(struct engine *e, struct job *j, int64_t now) {
     const struct job_counts *c = &j->image.counts;
-    const uint64_t passed_on = j->image.is_outbound ? 0 : c->unverified;
+    const uint64_t locally_unverified = j->image.is_outbound ? 0 : c->unverified;
     char unverified[48] = "", result[208];
-    if (passed_on > 0)
-        snprintf(unverified, sizeof unverified, ", %s unverified", number_grouped(passed_on).text);
+    if (locally_unverified > 0)
+        snprintf(unverified, sizeof unverified, ", %s unverified",
+                 number_grouped(locally_unverified).text);
     snprintf(result, sizeof result, "%s %s%s, %s died again, %s discarded, %s skipped",
-             number_grouped(c->succeeded - passed_on).text,
+             number_grouped(c->succeeded - locally_unverified).text,
              j->image.is_outbound ? "not returned" : "succeeded", unverified,
              number_grouped(c->died_again).text, number_grouped(c->discarded).text,
              number_grouped(job_skipped(c)).text);

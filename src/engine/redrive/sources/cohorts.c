@@ -329,7 +329,9 @@ void engine_cohort_report(struct engine *e, int64_t clock_ms, uint64_t id,
         return;
     c->evidence = report->evidence;
     c->is_settled = report->is_settled && report->evidence == EVIDENCE_ACTIVE;
-    text_replace(&c->reason, report->reason);
+    struct span reason = report->reason; /* a finding is a sentence, but advice follows it */
+    reason.n -= reason.n > 0 && reason.p[reason.n - 1] == '.';
+    text_replace(&c->reason, reason);
     if (report->has_advanced || c->evidence == EVIDENCE_ACTIVE || c->evidence == EVIDENCE_PROVEN)
         c->progress_at = clock_ms;
     if (has_stalled(j, c, clock_ms, report->wait_ms)) {
