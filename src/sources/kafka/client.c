@@ -417,7 +417,8 @@ rd_kafka_event_t *kafka_client_await(struct kafka_client *client, rd_kafka_queue
 }
 
 static struct kafka_topic_settings parse_topic_settings(const rd_kafka_ConfigResource_t *resource) {
-    struct kafka_topic_settings settings = {.batch_bytes_max = DEFAULT_BATCH_BYTES_MAX};
+    struct kafka_topic_settings settings = {.batch_bytes_max = DEFAULT_BATCH_BYTES_MAX,
+                                            .retention_ms = -1};
     if (resource == NULL)
         return settings;
     rd_kafka_resp_err_t error = rd_kafka_ConfigResource_error(resource);
@@ -428,14 +429,17 @@ static struct kafka_topic_settings parse_topic_settings(const rd_kafka_ConfigRes
     for (size_t i = 0; i < count; i++) {
         const char *name = rd_kafka_ConfigEntry_name(entries[i]),
                    *value = rd_kafka_ConfigEntry_value(entries[i]);
-        uint64_t bytes;
+        uint64_t number;
         if (strcmp(name, "cleanup.policy") == 0 && value != NULL)
             settings.is_compacted = strstr(value, "compact") != NULL;
         else if (strcmp(name, "leader.replication.throttled.replicas") == 0)
             settings.validates_acks = true;
         else if (strcmp(name, "max.message.bytes") == 0 &&
-                 number_parse(span_str(value), INT32_MAX, &bytes))
-            settings.batch_bytes_max = bytes;
+                 number_parse(span_str(value), INT32_MAX, &number))
+            settings.batch_bytes_max = number;
+        else if (strcmp(name, "retention.ms") == 0 &&
+                 number_parse(span_str(value), INT64_MAX, &number))
+            settings.retention_ms = (int64_t)number;
     }
     return settings;
 }

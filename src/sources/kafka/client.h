@@ -61,11 +61,11 @@ rd_kafka_event_t *kafka_client_await(struct kafka_client *client, rd_kafka_queue
                                      const char *action);
 
 struct kafka_topic_settings {
-    bool
-        is_known; /* false without the DescribeConfigs permission; the others are then Kafka's defaults */
+    bool is_known; /* false without the DescribeConfigs permission; the others are then defaults */
     bool is_compacted;
     bool validates_acks; /* the broker appears to be Apache Kafka, or has its ACLs */
     size_t batch_bytes_max;
+    int64_t retention_ms; /* -1: unlimited or unknown */
 };
 
 #define KAFKA_SETTINGS_TOPICS_MAX 128

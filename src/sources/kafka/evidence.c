@@ -5,7 +5,8 @@
  *    If the letters name no offset, a group without members that was already behind when they died is ignored. That is a guess, so the
  *    other groups give no proof.
  * 3. With Spring's retry topics, the same then applies to each retry topic in turn, with its end offsets at that time.
- *    Spring appends the same suffix to the names of the topic and the group. */
+ *    Spring appends the same suffix to the names of the topic and the group. It may use the last topic for several retries, so if their
+ *    delays are unknown, that topic is passed again for each retry that remains. */
 #include "sources/kafka/evidence.h"
 
 #include "sources/kafka/convert.h"
@@ -47,6 +48,28 @@ bool kafka_destination_is_share_group(const struct source_destination *d) {
     return returns_to_dialect(d, "share-group");
 }
 
+static bool follows_retry_topics(const struct source_destination *d) {
+    return d->consumer.n > 0 && returns_to_dialect(d, "spring-retry-topics");
+}
+
+/* False unless the group is the listener of one of the destination's retry topics. */
+static bool find_retry_topic(const struct source_destination *d,
+                             const struct kafka_group_offsets *offsets,
+                             char ret[static KAFKA_TOPIC_BYTES_MAX + 1]) {
+    if (strlen(offsets->group) <= d->consumer.n ||
+        memcmp(offsets->group, d->consumer.p, d->consumer.n) != 0)
+        return false;
+    snprintf(ret, KAFKA_TOPIC_BYTES_MAX + 1, "%.*s%s", (int)d->topic.n, d->topic.p,
+             offsets->group + d->consumer.n);
+    return kafka_topic_is_retry(span_str(ret)) && kafka_group_reads(offsets, span_str(ret));
+}
+
+bool kafka_destination_has_retry_group(const struct source_destination *d,
+                                       const struct kafka_group_offsets *offsets) {
+    char topic[KAFKA_TOPIC_BYTES_MAX + 1];
+    return follows_retry_topics(d) && find_retry_topic(d, offsets, topic);
+}
+
 /* -- goals ----------------------------------------------------------------------------------- */
 
 struct goal {
@@ -56,11 +79,12 @@ struct goal {
     bool is_record; /* the offset before `end` is known not to be a transaction marker */
 };
 
-/* A cohort's state is `topic`, a size_t with the size of the goals, the goals, and the list of the groups that read the topic. */
+/* A cohort's state is `topic`, `retries`, a size_t with the size of the goals, the goals, and the list of the groups that read the topic. */
 struct observation {
     struct kafka_client *client;
     struct source_cohort *cohort;
     char topic[KAFKA_TOPIC_BYTES_MAX + 1]; /* the destination, or one of its retry topics */
+    size_t retries; /* the passes through retry topics, including the current one */
     char next_topic[KAFKA_TOPIC_BYTES_MAX + 1];
     struct buf goals;
     struct buf readers;            /* as found by the latest scan */
@@ -128,6 +152,8 @@ static void load_state(struct observation *o) {
     struct span state = buf_span(&o->cohort->state);
     memcpy(o->topic, state.p, sizeof o->topic);
     state = span_of(state.p + sizeof o->topic, state.n - sizeof o->topic);
+    memcpy(&o->retries, state.p, sizeof o->retries);
+    state = span_of(state.p + sizeof o->retries, state.n - sizeof o->retries);
     size_t goal_bytes;
     memcpy(&goal_bytes, state.p, sizeof goal_bytes);
     buf_add(&o->goals, state.p + sizeof goal_bytes, goal_bytes);
@@ -139,6 +165,7 @@ static void save_state(const struct observation *o) {
     struct buf *state = &o->cohort->state;
     buf_clear(state);
     buf_add(state, o->topic, sizeof o->topic);
+    buf_add(state, &o->retries, sizeof o->retries);
     buf_add(state, &o->goals.n, sizeof o->goals.n);
     buf_add_span(state, buf_span(&o->goals));
     buf_add_span(state, buf_span(&o->readers));
@@ -341,33 +368,47 @@ static void conclude(const struct observation *o) {
     } else if (o->ignored[0] != '\0') {
         source_cohort_conclude(
             cohort, o->readers.n > 0 ? EVIDENCE_ACTIVE : EVIDENCE_BEHIND,
-            "the letters name no group, and the group %.150s has no members and has not committed them",
+            "the letters name no group, and the group %.150s has no members and has not committed them; "
+            "delete it if it is abandoned, or map the letters' group with the option header-consumer",
             o->ignored);
     } else if (o->readers.n > 0) {
         cohort->evidence = EVIDENCE_PROVEN;
     } else if (kafka_destination_needs_consumer(d)) {
-        snprintf(cohort->reason, sizeof cohort->reason,
-                 "the consumer %.*s has committed no offset for %s",
-                 (int)span_cut_utf8(d->consumer, 150).n, d->consumer.p, o->topic);
+        snprintf(
+            cohort->reason, sizeof cohort->reason,
+            "the consumer %.*s has committed no offset for %s; a proof needs commits to a Kafka group of that name",
+            (int)span_cut_utf8(d->consumer, 150).n, d->consumer.p, o->topic);
     } else {
-        snprintf(cohort->reason, sizeof cohort->reason,
-                 "no consumer group has committed an offset for %s", o->topic);
+        snprintf(
+            cohort->reason, sizeof cohort->reason,
+            "no consumer group has committed an offset for %s; a proof needs commits to Kafka, and the Describe permission for the group",
+            o->topic);
     }
 }
 
-/* A group also commits past records that were deleted before it read them. */
+/* A group also commits past records that were deleted before it read them. Without the letters' offsets, only their age shows that
+ * they may be among those. */
 static bool check_retention(struct observation *o) {
     const struct goal *goals = (const void *)o->goals.p;
     rd_kafka_topic_partition_list_t *starts = rd_kafka_topic_partition_list_new(1);
     for (size_t i = 0; i < o->goals.n / sizeof *goals; i++)
         rd_kafka_topic_partition_list_add(starts, o->topic, goals[i].partition);
-    const bool ok = kafka_client_offsets(o->client, RD_KAFKA_OFFSET_BEGINNING, starts);
+    struct kafka_topic_settings settings = {.retention_ms = -1};
+    const bool ok =
+        kafka_client_offsets(o->client, RD_KAFKA_OFFSET_BEGINNING, starts) &&
+        (starts->cnt == 0 || goals->is_record ||
+         kafka_client_topic_settings(o->client, &(const char *){o->topic}, 1, &settings));
+    const bool may_have_expired =
+        evidence_may_have_expired(o->cohort->age_ms, settings.retention_ms);
     for (int i = 0; ok && i < starts->cnt; i++) {
-        if (starts->elems[i].offset <= (goals[i].is_record ? goals[i].start : goals[i].end - 1))
+        const int64_t first_letter = goals[i].is_record ? goals[i].start
+                                     : may_have_expired ? 0
+                                                        : goals[i].end - 1;
+        if (starts->elems[i].offset <= first_letter)
             continue;
         o->cohort->evidence = EVIDENCE_UNAVAILABLE;
         snprintf(o->cohort->reason, sizeof o->cohort->reason,
-                 "the topic %s no longer has the letters, which may have been deleted unread",
+                 "the topic %s has deleted records, so the letters may have been deleted unread",
                  o->topic);
     }
     rd_kafka_topic_partition_list_destroy(starts);
@@ -389,10 +430,7 @@ static void visit_retry_group(void *arg, const struct kafka_group_offsets *offse
     if (offsets->error)
         return;
     char topic[sizeof o->next_topic];
-    snprintf(topic, sizeof topic, "%.*s%s", (int)d->topic.n, d->topic.p,
-             offsets->group + d->consumer.n);
-    if (kafka_topic_is_retry(span_str(topic)) && kafka_group_reads(offsets, span_str(topic)) &&
-        topic_precedes(o->topic, topic) &&
+    if (find_retry_topic(d, offsets, topic) && topic_precedes(o->topic, topic) &&
         (o->next_topic[0] == '\0' || topic_precedes(topic, o->next_topic)))
         memcpy(o->next_topic, topic, sizeof topic);
 }
@@ -422,9 +460,13 @@ static bool follow_retry_topics(struct observation *o) {
         o->next_topic[0] = '\0';
         if (!find_next_retry_topic(o))
             return false;
-        if (o->error || o->next_topic[0] == '\0')
+        const bool may_reuse_topic =
+            o->retries > 0 && o->retries < kafka_retry_time(cohort->destination).untimed_retries;
+        if (o->error || (o->next_topic[0] == '\0' && !may_reuse_topic))
             break;
-        memcpy(o->topic, o->next_topic, sizeof o->topic);
+        if (o->next_topic[0] != '\0')
+            memcpy(o->topic, o->next_topic, sizeof o->topic);
+        o->retries++;
         buf_clear(&o->goals);
         if (!add_end_offsets(o) || !scan_consumer(o, ""))
             return false;
@@ -457,7 +499,7 @@ bool kafka_observe(struct kafka_client *client, struct source_cohort *cohort) {
         conclude(&o);
     if (ok && cohort->evidence == EVIDENCE_PROVEN && retry_suffix(&o)[0] == '\0')
         ok = check_retention(&o);
-    if (ok && d->consumer.n > 0 && returns_to_dialect(d, "spring-retry-topics"))
+    if (ok && follows_retry_topics(d))
         ok = follow_retry_topics(&o);
     if (ok)
         save_state(&o);

@@ -13,6 +13,7 @@
 /* The groups that have committed offsets for a destination's topic. */
 struct readers {
     bool has_consumer; /* the one in which the letters failed */
+    bool has_retry_group;
     struct buf others;
     size_t other_count;
 };
@@ -33,6 +34,8 @@ static void visit_group(void *arg, const struct kafka_group_offsets *offsets) {
         offsets->error && offsets->error != RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED;
     for (size_t i = 0; i < in->count; i++) {
         struct readers *readers = &in->readers[i];
+        readers->has_retry_group |=
+            kafka_destination_has_retry_group(&in->destinations[i], offsets);
         if (!kafka_group_reads(offsets, in->destinations[i].topic))
             continue;
         if (kafka_destination_has_group(&in->destinations[i], offsets->group)) {
@@ -128,7 +131,8 @@ static void report_second_failures(const struct inspection *in, struct source_de
             topic);
     const struct kafka_retry_time retries = kafka_retry_time(d);
     const int64_t retry_ms = retries.ms;
-    d->has_unknown_retries |= retries.is_unknown;
+    d->has_unknown_retries |=
+        retries.untimed_retries > 0 && !in->readers[d - in->destinations].has_retry_group;
     /* A consumer may commit a record that it is still retrying. */
     d->forecast = (struct source_forecast){.lacks_proof = kafka_destination_is_share_group(d),
                                            .delay_ms = KAFKA_COMMIT_INTERVAL_MS,
@@ -149,18 +153,26 @@ static void report_topic(const struct inspection *in, struct source_destination 
             t->name, t->offline_count);
     if (!t->settings.is_known)
         source_destination_report(
-            d, FINDING_WARNING, "The settings of %s cannot be read. It may be compacted.", t->name);
+            d, FINDING_WARNING,
+            "The settings of %s cannot be read, so its records are sent even if it is compacted.",
+            t->name);
     else if (t->settings.is_compacted)
         source_destination_report(
-            d, FINDING_WARNING,
-            "The topic %s is compacted: a redriven record replaces a newer value of its key, "
+            d, FINDING_COMPACTED,
+            "The topic %s is compacted, so its records need --force: each replaces a newer value of its key, "
             "a tombstone deletes it, and a record without a key is refused.",
             t->name);
-    if (kafka_option_is(in->config, "timestamp", "original"))
+    const bool keeps_timestamps = kafka_option_is(in->config, "timestamp", "original");
+    if (keeps_timestamps)
         source_destination_report(
             d, FINDING_WARNING,
             "The records keep their timestamps, so the retention of %s may delete them before they are consumed.",
             t->name);
+    if (!d->is_return)
+        source_destination_report(
+            d, FINDING_NOTE,
+            "The consumers of %s will see new offsets%s, after any newer records of the same key.",
+            t->name, keeps_timestamps ? "" : " and timestamps");
     if (kafka_topic_use_of(in->config, t->name) == KAFKA_TOPIC_DEAD)
         source_destination_report(
             d, FINDING_WARNING, "The source collects %s, so the records become dead letters again.",
@@ -178,7 +190,7 @@ static void report_destination(const struct inspection *in, struct source_destin
     }
     if (t->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED || t->write == KAFKA_DENIED)
         source_destination_report(
-            d, FINDING_WARNING,
+            d, FINDING_MISSING,
             "The user lacks the Write permission for the topic %s. Its records will be refused.",
             t->name);
     else if (t->error)

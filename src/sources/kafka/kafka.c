@@ -46,6 +46,7 @@ const struct connector kafka_connector = {
     .writer_open = kafka_writer_open,
     .send = kafka_writer_send,
     .writer_close = kafka_writer_close,
+    .read_limits = kafka_writer_read_limits,
     .inspect = kafka_writer_inspect,
     .observe = kafka_writer_observe,
     .watcher_open = kafka_watcher_open,

@@ -43,7 +43,7 @@ static struct kafka_retry_time estimate(const struct source_record *letter) {
     if (count > 2) /* a backoff does not shrink */
         delay_ms = MIN(delay_ms, due[1] - due[0]);
     if (delay_ms > FIRST_DELAY_MAX_MS)
-        return (struct kafka_retry_time){.is_unknown = true};
+        return (struct kafka_retry_time){.untimed_retries = count - 1};
     int64_t total_ms = delay_ms;
     for (size_t i = 1; i < count && total_ms < TOTAL_MAX_MS; i++) {
         const int64_t interval_ms = due[i] - due[i - 1];
@@ -59,7 +59,7 @@ struct kafka_retry_time kafka_retry_time(const struct source_destination *d) {
     for (size_t i = 0; i < d->example_count; i++) {
         const struct kafka_retry_time t = estimate(&d->examples[i]);
         longest.ms = MAX(longest.ms, t.ms);
-        longest.is_unknown |= t.is_unknown;
+        longest.untimed_retries = MAX(longest.untimed_retries, t.untimed_retries);
     }
     return longest;
 }

@@ -5,8 +5,8 @@
 
 struct kafka_retry_time {
     int64_t ms; /* 0 without retry topics */
-    bool
-        is_unknown; /* a letter has passed them, but its delays cannot be told from the consumer's lag */
+    /* The retries of a letter whose delays cannot be told from the consumer's lag; 0: there is no such letter. */
+    size_t untimed_retries;
 };
 
 struct kafka_retry_time kafka_retry_time(const struct source_destination *d);

@@ -148,6 +148,17 @@ static struct target *find_target(struct writer *w, struct span topic) {
                                                                                            : NULL;
 }
 
+/* The send that follows reuses the target, so this costs no request. */
+bool kafka_writer_read_limits(void *handle, const struct source_delivery *first,
+                              struct destination_limits *limits) {
+    if (!kafka_topic_name_is_valid(first->topic))
+        return true;
+    const struct target *target = find_target(handle, first->topic);
+    if (target != NULL && target->settings.is_known)
+        limits->is_compacted = target->settings.is_compacted;
+    return target != NULL;
+}
+
 static void route(const struct target *target, struct item *item) {
     const struct source_delivery *d = item->delivery;
     const struct source_origin *origin = &d->record.origin;

@@ -6,6 +6,8 @@
 
 void *kafka_writer_open(struct source_context *context);
 bool kafka_writer_send(void *handle, struct source_delivery *deliveries, size_t count);
+bool kafka_writer_read_limits(void *handle, const struct source_delivery *first,
+                              struct destination_limits *limits);
 bool kafka_writer_inspect(void *handle, struct source_destination *destinations, size_t count);
 bool kafka_writer_observe(void *handle, struct source_cohort *cohort);
 void kafka_writer_close(void *handle);

@@ -162,6 +162,26 @@ def test_the_lag_of_the_incident_is_no_retry_delay(kafka, collect, seconds, expe
     assert expected in str(source.redrive(dry_run=True)["warnings"])
 
 
+def test_retry_topics_give_proof_although_their_delays_are_unknown(kafka, collect):
+    topic, group, then = kafka.create_topic(), unique("g"), int(time.time() - 86400) * 1000
+    retry = kafka.create_topic(topic + "-retry")
+    kafka.produce(retry, ["first retry"])
+    kafka.commit(group, topic, 1)
+    kafka.commit(group + "-retry", retry, 0)
+    due = [("retry_topic-backoff-timestamp", (then + n * 1000).to_bytes(6, "big")) for n in (300, 600, 600)]
+    headers = [("kafka_original-topic", topic), ("kafka_original-timestamp", str(then)), ("kafka_dlt-original-consumer-group", group), *due]
+    source = collect(topic, [{"value": "v", "headers": headers}], observe_seconds=None)
+    assert "unknown length" not in str(source.warnings())
+    job = source.redrive()
+    eventually(lambda: f"{group}-retry has not committed offset 1" in str(source.wait_job(job)["waiting_for"]))
+    kafka.produce(retry, ["second retry"])
+    kafka.commit(group + "-retry", retry, 1)
+    eventually(lambda: f"{group}-retry has not committed offset 2" in str(source.wait_job(job)["waiting_for"]))
+    kafka.produce(retry, ["another record"])
+    kafka.commit(group + "-retry", retry, 2)
+    source.wait_job(job, state="done", not_returned=1, unverified=0)
+
+
 def test_a_table_sends_the_letters_of_a_group_to_its_own_topic(kafka, start):
     topic, own, dlt = (kafka.create_topic() for _ in range(3))
     kafka.produce(dlt, [{"value": "v", "headers": spring(topic, 100)}])

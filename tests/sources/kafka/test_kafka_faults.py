@@ -3,6 +3,7 @@ import json
 import os
 import re
 import subprocess
+import time
 
 import pytest
 
@@ -198,6 +199,18 @@ def test_connection_test_names_each_missing_permission_and_writes_nothing(own, s
     KafkaSource(server, own, dead=[hidden]).add().wait_status(warning=f"{hidden}: the user lacks the Read permission", lag=None)
 
 
+def test_unreadable_settings_do_not_block_a_send(own, server):
+    topic, dlt = own.create_topic(cleanup_policy="compact"), own.create_topic()
+    own.produce(dlt, [{"key": "k", "value": "v", "headers": spring(topic)}])
+    Topic(own.cluster, topic).deny("DescribeConfigs")
+    own.create_topic()  # the ACLs are now in force
+    source = KafkaSource(server, own, dead=[dlt], allow=[topic]).add()
+    source.letters(1)
+    assert any("sent even if it is compacted" in text for text in source.warnings())
+    source.redrive()
+    source.wait_status(sent=1)
+
+
 @pytest.mark.parametrize("is_everywhere", [False, True])
 def test_missing_write_permission_is_planned_refused_and_recovered_from(own, server, is_everywhere):
     """A user who may write to no topic at all is refused a producer id."""
@@ -212,7 +225,7 @@ def test_missing_write_permission_is_planned_refused_and_recovered_from(own, ser
         for resource, operation in denials:
             resource.deny(operation)
         own.create_topic()  # the ACLs are now in force
-        assert any("lacks the Write permission" in text for text in source.warnings())
+        assert any("lacks the Write permission" in w["message"] and w.get("missing") for w in source.redrive(dry_run=True)["warnings"])
         assert "lacks the Write permission" in source.wait_job(source.redrive(), skipped_by={"refused": 1})["refusal"]
     finally:
         for resource, operation in denials:
@@ -346,3 +359,18 @@ def test_commit_past_a_deleted_sample_is_no_evidence(own, server):
     Topic(own.cluster, topic).delete_records(1)
     own.commit(group, topic, 1)
     eventually(lambda: "may have been deleted unread" in str(source.call("GET", f"/redrives/{job['id']}")["waiting_for"]))
+
+
+def test_a_commit_after_the_retention_time_is_no_evidence_after_a_restart(own, server):
+    topic, dlt, group = own.create_topic(retention_ms=1), own.create_topic(), unique("g")
+    own.produce(dlt, [{"value": "v", "headers": spring(topic, 100, group=group)}])
+    source = KafkaSource(server, own, dead=[dlt], allow=[topic], observe_seconds=3600).add()
+    source.letters(1)
+    job = source.redrive()
+    source.wait_status(sent=1, unsent=0)
+    server.stop()
+    own.produce(topic, [{"value": "live", "timestamp": int(time.time() + 3000) * 1000}])  # which retention keeps
+    Topic(own.cluster, topic).delete_records(1)
+    own.commit(group, topic, 2)
+    server.start()
+    eventually(lambda: "may have been deleted unread" in str(source.wait_job(job)["waiting_for"]))

@@ -83,7 +83,7 @@ def test_a_failure_in_a_retry_topic_counts_against_the_job(kafka, collect, topic
     assert "content" in source.wait_job(job, state="stopped", remaining=2)["suspected_failure"]
 
 
-def test_equal_content_at_a_later_stage_only_warns(kafka, collect, topic):
+def test_equal_content_at_a_later_stage_is_no_failure_and_no_proof(kafka, collect, topic):
     group = unique("g")
     kafka.commit(group, topic, 0)
     source = collect(aged(topic, [0] * 4, group), observe_seconds=5)
@@ -92,6 +92,8 @@ def test_equal_content_at_a_later_stage_only_warns(kafka, collect, topic):
     kafka.produce(source.dlt, [{"value": m.value(), "headers": spring("shipping", m.offset())} for m in kafka.records(topic)])
     source.wait_status(collected=6)
     kafka.commit(group, topic, 4)
+    assert "no evidence" in source.wait_job(job, state="stopped", unverified=2, died_again=0, remaining=2)["stop_reason"]
+    source.call("PATCH", f"/redrives/{job['id']}", {"state": "running"})
     job = source.wait_job(job, state="done", not_returned=4, unverified=2)
     assert [w["code"] for w in job["warnings"]] == ["equal_content"] and "suspected_failure" not in job
 
@@ -117,16 +119,18 @@ def test_removing_a_retry_counter_sends_the_letter_itself(kafka, collect, topic)
     assert source.call("GET", f"/queues/{source.name}")["dead_letters"] == 0
 
 
-def test_an_abandoned_group_does_not_hold_letters_that_name_no_offset(kafka, collect, topic):
+def test_an_abandoned_group_leaves_letters_that_name_no_offset_without_proof(kafka, collect, topic):
     kafka.produce(topic, [{"value": "earlier", "timestamp": int(time.time() * 1000) - 60000}] * 2)
     group, abandoned = unique("g"), unique("abandoned")
     kafka.commit(group, topic, 2)
     kafka.commit(abandoned, topic, 1)
     source = collect([{"value": b"%d" % n, "headers": [("topic_poisoned", topic)]} for n in range(3)], observe_seconds=2)
-    job = source.redrive(sample=1)
+    job = source.redrive(sample=1, stop_if="20%")
     eventually(lambda: f"the group {group} has not committed" in str(source.wait_job(job)["waiting_for"]))
     kafka.commit(group, topic, 5)
-    source.wait_job(job, state="done", unverified=3)
+    assert abandoned in source.wait_job(job, state="stopped", unverified=1, remaining=2)["stop_reason"]
+    source.call("PATCH", f"/redrives/{job['id']}", {"state": "running"})
+    assert source.wait_job(job, state="done", unverified=3)["missing_proof"].endswith("the option header-consumer")
 
 
 def test_records_that_keep_their_timestamps_do_not_make_a_stopped_group_seem_abandoned(kafka, collect, topic):

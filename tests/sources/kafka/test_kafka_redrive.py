@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from lib import server
 from lib.kafka_client import unique
 from lib.kafka_source import KafkaSource, eventually, pointer, spring
 
@@ -57,11 +58,41 @@ def test_refused_records_stay_dead_and_the_others_are_sent_in_order(kafka, colle
     good = [{"key": b"%d" % i, "value": b"x" * 1000, "headers": spring(topic)} for i in range(12)]
     bad = [{**good[0], "value": random.Random(1).randbytes(6000)}, {**good[0], "key": None}, {**good[0], "headers": spring(topic + "-absent")}]
     source = collect(topic, good[:6] + bad + good[6:])
-    source.redrive()
+    source.redrive(force=True)
     source.wait_status(sent=12)
     assert [r.key() for r in kafka.records(topic)] == [record["key"] for record in good]
     for letter, error in zip(source.letters(3), ["too large", "validate", "Unknown topic"], strict=True):
         assert letter["last_error"] == "boom" and error in source.refusal(letter)
+
+
+def command(source, verb, *args):
+    return server.run("--server", f"http://127.0.0.1:{source.server.port}", verb, source.name, *args, timeout=120)
+
+
+@pytest.mark.parametrize("verb, args", [
+    ("redrive", ["--all", "--yes"]),
+    ("redrive", ["--all", "--yes", "--no-wait"]),
+    ("redrive", ["1"]),
+    ("edit", ["1", "--set", "payload.n=2", "--yes"])], ids=["job", "no-wait", "id", "edit"])
+def test_a_record_for_a_compacted_topic_needs_force(kafka, collect, verb, args):
+    topic, group = kafka.create_topic(cleanup_policy="compact,delete"), unique("g")
+    kafka.commit(group, topic, 1)
+    source = collect(topic, [{"key": "k", "value": '{"n": 1}', "headers": spring(topic, group=group)}], observe_seconds=1)
+    refused = command(source, verb, *args)
+    assert refused.returncode == 3 and "--force" in refused.stdout + refused.stderr, refused
+    eventually(lambda: all(job["state"] == "done" for job in source.call("GET", "/redrives")["redrives"]))
+    assert kafka.end_offset(topic) == 0 and source.counts()["dead"] > 0
+    forced = command(source, verb, *args, "--force")
+    assert forced.returncode == 0, forced
+    source.wait_status(sent=1)
+    assert kafka.end_offset(topic) == 1
+
+
+@pytest.mark.parametrize("options, changes", [({}, "new offsets and timestamps,"), ({"timestamp": "original"}, "new offsets,")])
+def test_plan_says_what_the_consumer_will_see_differently(kafka, collect, options, changes):
+    topic = kafka.create_topic()
+    plan = collect(topic, [{"value": "v", "headers": spring(topic)}] * 2, options).redrive(dry_run=True)
+    assert [w["code"] for w in plan["warnings"] if f"{topic} will see {changes}" in w["message"]] == ["broker_note"]
 
 
 def test_record_that_fits_only_when_compressed_is_sent_in_order(kafka, collect):
