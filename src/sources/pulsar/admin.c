@@ -42,13 +42,14 @@ void pulsar_admin_release(struct pulsar_admin *a) {
         rest_client_release(&a->rest);
 }
 
-struct rest_request *pulsar_admin_start(struct pulsar_admin *a, const char *topic,
-                                        const char *resource) {
+/* Uses the topic's name up to `end`. */
+static struct rest_request *start(struct pulsar_admin *a, const char *kind, const char *topic,
+                                  const char *end, const char *resource) {
     struct buf url = {.max = SIZE_MAX};
     const size_t n = strlen(a->url);
     buf_add(&url, a->url, n - (a->url[n - 1] == '/'));
-    buf_add_str(&url, "/admin/v2/persistent/");
-    for (const char *c = topic + strlen("persistent://"); *c != '\0'; c++) {
+    buf_printf(&url, "/admin/v2/%s/", kind);
+    for (const char *c = topic + strlen("persistent://"); c < end; c++) {
         if (*c == '/')
             buf_add_byte(&url, '/');
         else
@@ -64,6 +65,20 @@ struct rest_request *pulsar_admin_start(struct pulsar_admin *a, const char *topi
         rest_request_fail(r);
     buf_release(&url);
     return r;
+}
+
+struct rest_request *pulsar_admin_start(struct pulsar_admin *a, const char *topic,
+                                        const char *resource) {
+    return start(a, "persistent", topic, topic + strlen(topic), resource);
+}
+
+struct rest_request *pulsar_admin_start_for_namespace(struct pulsar_admin *a, const char *topic,
+                                                      const char *resource) {
+    return start(a, "namespaces", topic, strrchr(topic, '/'), resource);
+}
+
+bool pulsar_admin_is_refusal(const struct rest_request *r) {
+    return r->status / 100 == 4 && r->status != 408 && r->status != 429;
 }
 
 const struct json *pulsar_admin_wait(struct rest_request *r) {

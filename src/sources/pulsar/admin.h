@@ -13,8 +13,12 @@ bool pulsar_admin_check(struct source_context *context, bool uses_tls);
 bool pulsar_admin_init(struct pulsar_admin *a, struct source_context *context);
 void pulsar_admin_release(struct pulsar_admin *a);
 
-/* Requests "stats" or "internalStats" of a full topic name. The caller frees the request. */
+/* Requests a resource, such as "stats", of a full topic name. The caller frees the request. */
 struct rest_request *pulsar_admin_start(struct pulsar_admin *a, const char *topic,
                                         const char *resource);
+struct rest_request *pulsar_admin_start_for_namespace(struct pulsar_admin *a, const char *topic,
+                                                      const char *resource);
 /* Waits for the reply. If it is NULL, the request's `error` says why. */
 const struct json *pulsar_admin_wait(struct rest_request *r);
+/* True if a repeat of the finished request would fail too. */
+bool pulsar_admin_is_refusal(const struct rest_request *r);

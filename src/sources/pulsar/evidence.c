@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "sources/pulsar/acknowledgements.h"
+#include "sources/pulsar/limits.h"
 #include "sources/pulsar/record.h"
 #include "sources/pulsar/writer.h"
 
@@ -25,6 +26,7 @@ struct partition {
     struct pulsar_position start, end;
     int64_t letters; /* 0: unknown or none */
     bool has_end, was_read, is_passed;
+    bool was_near_quota;
     bool is_for_depth; /* it has none of the letters */
     int64_t expired;   /* the subscriptions' count of expired messages at the first reading */
 };
@@ -32,6 +34,7 @@ struct partition {
 /* cohort->state */
 struct watch {
     unsigned readings;
+    struct destination_limits limits;
     char subscriptions[NAMES_BYTES]; /* each with its NUL; an empty name ends the list */
     struct partition partitions[];
 };
@@ -46,7 +49,7 @@ struct letter {
 struct reading {
     struct pulsar_position cursor, last;
     int64_t backlog;
-    int64_t expired; /* these two only from the admin API */
+    int64_t expired, backlog_bytes; /* these three only from the admin API */
     bool lacks_consumer;
 };
 
@@ -103,8 +106,7 @@ static int64_t counter_of(const struct json *object, const char *member) {
 }
 
 static bool conclude_unreadable(const struct observation *o, const struct rest_request *r) {
-    const bool is_final = r->status / 100 == 4 && r->status != 408 && r->status != 429;
-    return conclude(o, is_final ? EVIDENCE_UNAVAILABLE : EVIDENCE_BEHIND,
+    return conclude(o, pulsar_admin_is_refusal(r) ? EVIDENCE_UNAVAILABLE : EVIDENCE_BEHIND,
                     "the cursors of %s cannot be read: %s", o->partition, r->error);
 }
 
@@ -158,6 +160,7 @@ static bool add_subscription(const struct observation *o, const struct statistic
                                      counter_of(cursor, "messagesConsumedCounter"));
     r->expired =
         MIN(r->expired, INT64_MAX / 2) + MAX(counter_of(subscription, "totalMsgExpired"), 0);
+    r->backlog_bytes = MAX(r->backlog_bytes, counter_of(subscription, "backlogSize"));
     r->lacks_consumer |= json_count(json_get(subscription, "consumers")) == 0;
     pulsar_acknowledgements_release(&acknowledged);
     return ok;
@@ -187,7 +190,7 @@ static void list_subscriptions(const struct statistics *s, const struct pulsar_p
         struct pulsar_acknowledgements acknowledged;
         if (pulsar_acknowledgements_read(&acknowledged, cursor_of(s, name)) &&
             member_is_true(json_member_at(s->subscriptions, i), "isDurable") &&
-            strcmp(name, "__compaction") != 0 &&
+            strcmp(name, PULSAR_COMPACTION_SUBSCRIPTION) != 0 &&
             (original == NULL || pulsar_acknowledgements_contain(&acknowledged, *original)))
             buf_add(names, name, strlen(name) + 1);
         pulsar_acknowledgements_release(&acknowledged);
@@ -226,10 +229,11 @@ static bool conclude_refused(const struct observation *o) {
                         "cursor needs the option admin-url",
                         o->subscription);
     if (c->error == PULSAR_NOT_AUTHORIZED)
-        return conclude(o, EVIDENCE_UNAVAILABLE,
-                        "reading the cursor of %s needs the permission `consume` on %s, or the "
-                        "option admin-url: %s",
-                        o->subscription, o->partition, c->context->error);
+        return conclude(
+            o, EVIDENCE_UNAVAILABLE,
+            "the cursor of %s cannot be read (%.150s); that needs the permission `consume` on %s, or the "
+            "option admin-url",
+            o->subscription, c->context->error, o->partition);
     return conclude(o, EVIDENCE_BEHIND, "the cursor of %s cannot be read: %s", o->subscription,
                     c->context->error);
 }
@@ -328,7 +332,7 @@ static bool add_partitions(const struct observation *o) {
 
 static bool start_watch(struct observation *o) {
     const struct span consumer = o->cohort->destination->consumer;
-    const struct watch empty = {0};
+    const struct watch empty = {.limits = DESTINATION_UNLIMITED};
     struct buf names = {.max = SIZE_MAX};
     buf_add(&o->cohort->state, &empty, sizeof empty);
     buf_add_span(&names, consumer);
@@ -336,13 +340,28 @@ static bool start_watch(struct observation *o) {
     if (ok && (names.n == 0 || names.n + 2 > NAMES_BYTES))
         ok = conclude(o, EVIDENCE_UNAVAILABLE,
                       "the letters do not name their subscription, and %s has %s", o->topic,
-                      names.n == 0 ? "none" : "too many");
+                      names.n == 0 ? "none" : "too many; map it with the option header-consumer");
+    if (ok && o->writer->admin.url != NULL &&
+        !pulsar_limits_read(&o->writer->admin, o->topic, &watch_of(o)->limits, NULL))
+        ok = conclude(o, EVIDENCE_BEHIND, "%s", o->writer->client.context->error);
     if (ok)
         memcpy(watch_of(o)->subscriptions, names.p, names.n);
     else
         buf_clear(&o->cohort->state);
     buf_release(&names);
     return ok;
+}
+
+/* Why something other than a consumer may have moved the cursor, or NULL. A cleared backlog and a recreated subscription move it too. */
+static const char *find_doubt(const struct observation *o, const struct partition *p,
+                              const struct reading *r) {
+    if (r->lacks_consumer)
+        return "has no consumer";
+    if (r->expired > p->expired)
+        return "messages have expired";
+    if (evidence_may_have_expired(o->cohort->age_ms, watch_of(o)->limits.ttl_ms))
+        return "only after about the time that the topic's message TTL or backlog quota allows";
+    return p->was_near_quota ? "the backlog quota may have evicted messages" : NULL;
 }
 
 /* False if the partition has passed the letters, but perhaps not through a consumer. */
@@ -352,8 +371,10 @@ static bool update(const struct observation *o, struct partition *p, const struc
     if (!p->was_read)
         p->expired = r->expired;
     p->has_end = p->was_read = true;
-    /* A TTL, a cleared backlog and a recreated subscription move the cursor too. */
-    const bool is_credible = !r->lacks_consumer && r->expired <= p->expired;
+    /* No counter shows an eviction, but it leaves about nine tenths of the quota. */
+    const int64_t quota = watch_of(o)->limits.bytes_max;
+    p->was_near_quota |= quota >= 0 && r->backlog_bytes >= quota - quota / 4;
+    const bool is_credible = find_doubt(o, p, r) == NULL;
     int64_t acknowledged = 0;
     for (size_t i = 0; o->writer->admin.url != NULL && i < o->letter_count; i++) {
         if (o->letters[i].partition != p->number || o->letters[i].is_unacknowledged)
@@ -390,7 +411,7 @@ static bool read_partitions(struct observation *o) {
         if (!update(o, p, &reading)) {
             conclude(o, EVIDENCE_UNAVAILABLE, "the subscription %s of %s is past the %s, but %s",
                      o->subscription, o->partition, cohort->follows_sample ? "letters" : "sample",
-                     reading.lacks_consumer ? "has no consumer" : "messages have expired");
+                     find_doubt(o, p, &reading));
             return true;
         }
         if (p->is_passed)

@@ -1,9 +1,11 @@
 #include "sources/pulsar/inspect.h"
 
 #include "base/mem.h"
+#include "sources/pulsar/limits.h"
 #include "sources/pulsar/record.h"
 #include "sources/pulsar/writer.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -88,7 +90,7 @@ static bool start_check(struct pulsar_writer *w, struct check *k) {
     enum pulsar_presence presence;
     if (!pulsar_full_name(config, d->topic, k->topic) ||
         !(d->is_return || pulsar_topic_matches(config, config->allow, span_str(k->topic)))) {
-        source_destination_report(d, FINDING_WARNING,
+        source_destination_report(d, FINDING_MISSING,
                                   "Cannot send: the source does not allow %.*s or its namespace.",
                                   (int)d->topic.n, (const char *)d->topic.p);
         return true;
@@ -103,6 +105,11 @@ static bool start_check(struct pulsar_writer *w, struct check *k) {
         snprintf(k->subscription, sizeof k->subscription, "%.*s", (int)d->consumer.n,
                  (const char *)d->consumer.p);
     k->needs_subscribers = true;
+    source_destination_report(
+        d, FINDING_NOTE,
+        "The consumers of %s will see new message ids, publish times and producer names, "
+        "after any newer messages of the same key.",
+        k->topic);
     if (presence == PULSAR_PARTITIONED)
         source_destination_check_partitions(d);
     if (w->admin.url != NULL) {
@@ -124,12 +131,8 @@ static void report_subscriptions(const struct check *k, const struct json *subsc
     size_t count = 0;
     for (size_t i = 0; i < json_count(subscriptions); i++) {
         const struct span name = json_name_at(subscriptions, i);
-        if (span_equal_str(name, "__compaction")) {
-            source_destination_report(d, FINDING_WARNING,
-                                      "%s is compacted, so an old message replaces the newer ones "
-                                      "of its key.",
-                                      k->topic);
-        } else if (!span_equal_str(name, k->subscription) && count++ < NAMED_MAX) {
+        if (!span_equal_str(name, PULSAR_COMPACTION_SUBSCRIPTION) &&
+            !span_equal_str(name, k->subscription) && count++ < NAMED_MAX) {
             buf_add_str(&others, count > 1 ? ", " : "");
             source_text_add(name, 100, &others);
         }
@@ -151,31 +154,65 @@ static void report_subscriptions(const struct check *k, const struct json *subsc
                                   k->subscription, k->topic);
 }
 
-static void finish_check(const struct check *k) {
+static void report_limits(struct pulsar_admin *admin, const struct check *k) {
+    struct source_destination *d = k->destination;
+    struct destination_limits limits = DESTINATION_UNLIMITED;
+    bool knows_ttl;
+    (void)pulsar_limits_read(admin, k->topic, &limits, &knows_ttl);
+    if (limits.is_compacted)
+        source_destination_report(
+            d, FINDING_COMPACTED,
+            "%s is compacted, so its messages need --force: each replaces the newer ones "
+            "of its key.",
+            k->topic);
+    if (limits.bytes_max >= 0)
+        source_destination_report(d, FINDING_NOTE,
+                                  "%s has a backlog quota of %" PRId64
+                                  " bytes, so letters are sent only while its slowest "
+                                  "subscription uses less than half of it.",
+                                  k->topic, limits.bytes_max);
+    if (limits.ttl_ms >= 0)
+        source_destination_report(d, FINDING_NOTE,
+                                  "Messages can expire in %s after %" PRId64
+                                  " seconds, so letters are sent only as fast "
+                                  "as its consumers take them.",
+                                  k->topic, limits.ttl_ms / 1000);
+    if (!knows_ttl)
+        source_destination_report(
+            d, FINDING_NOTE,
+            "The message TTL of %s is unknown, so it does not limit the sending. Reading it needs "
+            "the role of a tenant administrator.",
+            k->topic);
+}
+
+static void finish_check(struct pulsar_admin *admin, const struct check *k) {
     const struct json *subscriptions =
         json_get(k->stats != NULL ? pulsar_admin_wait(k->stats) : NULL, "subscriptions");
-    if (json_is(subscriptions, JSON_OBJECT))
+    if (json_is(subscriptions, JSON_OBJECT)) {
         report_subscriptions(k, subscriptions);
-    else if (k->needs_subscribers && !pulsar_is_retry_topic(k->destination->topic))
+        report_limits(admin, k);
+    } else if (k->needs_subscribers && !pulsar_is_retry_topic(k->destination->topic)) {
         source_destination_report(k->destination, FINDING_WARNING,
                                   "Every subscription of %s receives the messages again. They "
-                                  "cannot be listed: %s.",
+                                  "and the topic's limits cannot be read: %s.",
                                   k->topic,
                                   k->stats ? k->stats->error : "the option admin-url is not set");
+    }
 }
 
 bool pulsar_inspect(void *writer, struct source_destination *destinations, size_t count) {
+    struct pulsar_writer *w = writer;
     struct check *checks = mem_alloc(GROUP * sizeof *checks);
-    bool ok = pulsar_writer_refresh(writer);
+    bool ok = pulsar_writer_refresh(w);
     for (size_t done = 0; ok && done < count; done += GROUP) {
         const size_t n = MIN(count - done, GROUP);
         for (size_t i = 0; i < n; i++) {
             checks[i] = (struct check){.destination = &destinations[done + i]};
-            ok = ok && start_check(writer, &checks[i]);
+            ok = ok && start_check(w, &checks[i]);
         }
         for (size_t i = 0; i < n; i++) {
             if (ok)
-                finish_check(&checks[i]);
+                finish_check(&w->admin, &checks[i]);
             rest_request_free(checks[i].stats);
         }
     }

@@ -2,6 +2,7 @@
 
 #include "sources/pulsar/evidence.h"
 #include "sources/pulsar/inspect.h"
+#include "sources/pulsar/limits.h"
 #include "sources/pulsar/names.h"
 #include "sources/pulsar/probe.h"
 #include "sources/pulsar/reader.h"
@@ -65,6 +66,8 @@ const struct connector pulsar_connector = {
     .writer_open = pulsar_writer_open,
     .send = pulsar_send,
     .writer_close = pulsar_writer_close,
+    .read_limits = pulsar_read_limits,
+    .read_load = pulsar_read_load,
     .inspect = pulsar_inspect,
     .observe = pulsar_observe,
 };

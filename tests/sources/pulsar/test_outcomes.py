@@ -42,13 +42,16 @@ def test_a_job_without_a_sample_waits_for_acknowledgements(source, consumer):
     assert source.wait_for_job(job, lambda job: job["state"] == "done")["unverified"] == 0
 
 
-def test_an_earlier_message_that_holds_the_cursor_does_not_stop_a_sample(namespace, source, consumer):
+def test_an_earlier_message_that_holds_the_cursor_leaves_a_sample_without_proof(namespace, source, consumer):
     namespace.publish("orders", entry(b"in long retries"))
     consumer.receive(1)
     collect(source, 2, observe_seconds=2)
     job = source.redrive(sample=1)
-    for _ in range(2):
-        consumer.acknowledge(*consumer.receive(1))
+    consumer.acknowledge(*consumer.receive(1))
+    held = source.wait_for_job(job, lambda job: job["state"] == "stopped")
+    assert held["remaining"] == 1 and "a proof needs the option admin-url" in held["stop_reason"]
+    source.call("PATCH", f"/redrives/{job['id']}", {"state": "running"})
+    consumer.acknowledge(*consumer.receive(1))
     done = source.wait_for_job(job, lambda job: job["state"] == "done")
     assert done["unverified"] == 2 and "suspected_failure" not in done
 
