@@ -136,8 +136,9 @@ def test_a_redrive_reports_not_returned_and_never_succeeded(source):
     letters = source.letters(3)
     source.queue.edit(letters[0], payload="edited")
     source.sent(1)
-    source.cli("redrive", source.name, "payload.n:2", "--set", "payload.n=20", "--yes")
-    summary = source.cli("redrive", source.name, f"topic:{source.name}", "edited:no", "--yes", "-o", "table")
+    source.cli("redrive", source.name, "payload.n:2", "--set", "payload.n=20", "--yes", expect=3)
+    summary = source.cli("redrive", source.name, f"topic:{source.name}", "edited:no", "--yes", "-o", "table", expect=3)
+    assert "a proof needs commits to Kafka" in summary + source.stderr
     assert "1 sent and not returned" in summary and "succeeded" not in summary
     assert "No consumer group" in source.stderr and "no longer" not in source.stderr
     assert [r.value() for r in source.sent(3)] == [b"edited", b'{"n":20}', b'{"n":3}']
@@ -186,7 +187,7 @@ def test_only_allowed_topics_receive_letters(source):
     source.client.queue("local").put()
     source.redrive(all=False, filter="topic:payroll", to="local")
     assert source.client.queue("local").claim(wait_seconds=20)["payload"] == "forged"
-    source.cli("redrive", source.name, "--all", "--topic", source.name, "--yes")
+    source.cli("redrive", source.name, "--all", "--topic", source.name, "--yes", "--without-evidence")
     assert [r.value() for r in source.sent(1)] == [b"no origin"]
 
 
