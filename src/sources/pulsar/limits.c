@@ -115,6 +115,7 @@ bool pulsar_read_load(void *writer, const struct source_delivery *first,
         if (quota > 0 && bytes > (first->is_return ? 0 : quota / 2))
             load->messages = MAX(load->messages, 1);
         load->message_bytes = load->messages > 0 ? bytes / load->messages : 0;
+        load->total_bytes = bytes;
         load->includes_delivered = true;
     }
     return finish(r);

@@ -108,10 +108,11 @@ static bool conclude(struct observation *o, struct rabbit_client *c,
     const int64_t elapsed_ms = clock_awake_ms() - o->started_at;
     conclude_from_depth(o, queue, cohort);
     const bool have_messages_left = cohort->evidence != EVIDENCE_IDLE;
-    if (queue->consumers == 0 && !have_messages_left)
+    if (queue->consumers == 0 && !have_messages_left) {
+        rabbit_statistics_note_idle(&o->statistics, c, queue->queue, queue->messages);
         source_cohort_conclude(cohort, elapsed_ms < POLLING_MS ? EVIDENCE_PENDING : EVIDENCE_IDLE,
                                "the queue %.*s has no consumer", TEXT(queue->queue));
-    else
+    } else
         rabbit_statistics_conclude(&o->statistics, c, queue->queue, queue->messages, cohort);
     rule_out_drops(o, queue, cohort);
     struct rabbit_depth_query query = {.client = c, .queue = queue->queue};

@@ -120,7 +120,8 @@ static void note_figures(struct rabbit_statistics *s, const struct rabbit_figure
     if (!s->has_first) {
         s->first = *f;
         s->first_ready = ready;
-    }
+    } else
+        s->ready_max = MAX(s->ready_max, ready);
     if (s->has_first && f->redeliveries > s->redeliveries)
         s->redelivered_at = now;
     s->has_first = true;
@@ -134,13 +135,12 @@ static void note_figures(struct rabbit_statistics *s, const struct rabbit_figure
     s->has_had_delayed |= s->has_delayed;
 }
 
-/* A purge also empties a queue. The letters that were ready at the first reading must have been delivered since, but that counter can
+/* A purge also empties a queue. Messages that were ready after the first snapshot must have been delivered since, but that counter can
  * be reported later than the queue's figures, and starts again with the broker. */
 static void conclude_empty(struct rabbit_statistics *s, const struct rabbit_figures *f,
                            struct span queue, int64_t now, struct source_cohort *cohort) {
     const int64_t deliveries = f->deliveries - s->first.deliveries;
-    if (deliveries < 0 ||
-        deliveries >= MIN(s->first_ready, (int64_t)cohort->destination->letters)) {
+    if (deliveries < 0 || deliveries >= MIN(s->ready_max, (int64_t)cohort->destination->letters)) {
         cohort->evidence = EVIDENCE_PROVEN;
         return;
     }
@@ -171,6 +171,13 @@ static void conclude_without_figures(const struct rabbit_statistics *s,
             rabbit_has_management(c->context->config)
                 ? "the management API gives no statistics that show what it has settled"
                 : "only the source's option management-url can show what it has settled");
+}
+
+void rabbit_statistics_note_idle(struct rabbit_statistics *s, const struct rabbit_client *c,
+                                 struct span queue, int64_t ready) {
+    struct rabbit_figures f;
+    if (s->ready_max == 0 && rabbit_figures_read(c, queue, &f))
+        note_figures(s, &f, ready, clock_awake_ms());
 }
 
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,

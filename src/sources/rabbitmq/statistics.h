@@ -30,6 +30,7 @@ bool rabbit_figures_read(const struct rabbit_client *c, struct span queue,
 struct rabbit_statistics {
     int64_t current_at;  /* until then, the statistics are not taken to include the cohort */
     int64_t first_ready; /* the ready messages at the first reading with figures */
+    int64_t ready_max;   /* and the maximum at later ones */
     int64_t reductions;  /* at the latest reading; it differs in each snapshot */
     unsigned snapshots;  /* the different values seen */
     int64_t deliveries;  /* at the latest reading; the counter falls when the broker restarts */
@@ -53,5 +54,8 @@ struct rabbit_statistics {
  * settled. Otherwise it leaves the evidence unchanged. `ready` is the count that AMQP reports. */
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,
                                 struct span queue, int64_t ready, struct source_cohort *cohort);
+/* For a reading without consumers, which needs no statistics now, but shows what must be delivered later. */
+void rabbit_statistics_note_idle(struct rabbit_statistics *s, const struct rabbit_client *c,
+                                 struct span queue, int64_t ready);
 /* Concludes that the cohort must wait for the delayed messages of the queue. */
 void rabbit_conclude_delayed(struct span queue, struct source_cohort *cohort);

@@ -85,7 +85,7 @@ static void describe(const struct source_delivery *d, enum room_obstacle obstacl
             ret, SOURCE_TEXT_MAX, "%.*s %s", TOPIC(d),
             d->is_return
                 ? "has reached its length limit"
-                : "is too close to its length limit, whose rest is kept for live messages; the letters follow when its consumers catch up, or the limit is raised");
+                : "has no room for more letters, because the rest of its length limit is kept for live messages; they follow when its consumers catch up, or the limit is raised");
         break;
     case ROOM_NO_CONSUMER:
         snprintf(ret, SOURCE_TEXT_MAX, "%.*s has no consumer, so the letters could expire there",

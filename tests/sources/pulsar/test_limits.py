@@ -84,7 +84,7 @@ def test_letters_that_can_expire_follow_the_consumer(pulsar, namespace, source, 
         assert source.wait_for_job(job, lambda job: job["state"] == "done")["unverified"] == 0
 
 
-def test_letters_use_half_of_the_quota_of_the_slowest_subscription(namespace, source, consumer):
+def test_letters_leave_room_in_the_quota_of_the_slowest_subscription(namespace, source, consumer):
     namespace.set_policy("backlogQuota", QUOTA)
     namespace.admin("PUT", "orders/subscription/audit")
     namespace.publish("orders", *[entry(b"x" * 11000)] * 6)  # the broker estimates a backlog from the average size
@@ -93,11 +93,11 @@ def test_letters_use_half_of_the_quota_of_the_slowest_subscription(namespace, so
     collect(source, 8, 11000, observe_seconds=3600)
     assert "backlog quota of 100000 bytes" in str(source.redrive(dry_run=True)["warnings"])
     job = source.redrive()
-    await_reason(source, job, "half of its length limit")
+    await_reason(source, job, "kept for live messages")
     assert published(namespace) == 6
     namespace.admin("DELETE", "orders/subscription/audit")
     first = consumer.receive(4)
-    await_reason(source, job, "half of its length limit")
+    await_reason(source, job, "kept for live messages")
     assert published(namespace) == 10
     for message in first:
         consumer.acknowledge(message)

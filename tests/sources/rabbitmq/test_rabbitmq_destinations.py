@@ -140,7 +140,7 @@ def test_the_check_names_what_is_wrong_with_a_queue(nixie, broker):
     nixie.collect(1, observe_seconds=5)
     full = broker.declare(broker.work + "-full", broker.dlq, max_length=1)
     broker.put(full, ["waiting"])
-    assert "max-length of 1. Letters are sent only while it is less than half full" in warnings(nixie, topic=full)
+    assert "max-length of 1. The letters will wait for room" in warnings(nixie, topic=full)
     assert "max-length-bytes of 0" in warnings(nixie, topic=broker.declare(broker.work + "-small", broker.dlq, max_length_bytes=0))
     assert "no dead-letter route" in warnings(nixie, topic=broker.declare(broker.work + "-plain"))
     assert "no dead-letter route" in warnings(nixie, topic=broker.declare(broker.work + "-astray", broker.work + "-plain"))

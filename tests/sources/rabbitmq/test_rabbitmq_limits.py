@@ -21,7 +21,7 @@ def await_wait(nixie, job, reason):
 
 @pytest.mark.parametrize("limit", LIMITS, ids=str)
 @pytest.mark.parametrize("members", [{}, {"sample": 2, "without_evidence": True}, None], ids=["job", "without_evidence", "ids"])
-def test_letters_leave_half_of_a_length_limit_to_live_messages(nixie, broker, limit, members):
+def test_letters_leave_room_for_live_messages(nixie, broker, limit, members):
     limited = broker.declare(broker.work + "-limited", **limit)
     broker.put(limited, ["live1", "live2", "live3"])
     broker.put(broker.dlq, numbered(20))
@@ -30,8 +30,8 @@ def test_letters_leave_half_of_a_length_limit_to_live_messages(nixie, broker, li
         for letter in letters:
             nixie.call("POST", f"/queues/orders/messages/{letter['id']}/replay", {"topic": limited})
     else:
-        await_wait(nixie, nixie.redrive(topic=limited, **members), "the rest is kept for live messages")
-    nixie.wait(sent=1)
+        await_wait(nixie, nixie.redrive(topic=limited, **members), "kept for live messages")
+    nixie.wait(sent=3)
     received, depths = [], []
 
     def work():
@@ -40,7 +40,7 @@ def test_letters_leave_half_of_a_length_limit_to_live_messages(nixie, broker, li
         received.extend(body.decode() for body in broker.consume(limited, depths[-1]))
         return len(received) >= 23
     eventually(work, 180)
-    assert max(depths) == 4 and sorted(received) == [*numbered(20), "live1", "live2", "live3"]
+    assert max(depths) == 6 and sorted(received) == [*numbered(20), "live1", "live2", "live3"]
     assert nixie.status()["errors"] == 0
 
 
@@ -50,7 +50,7 @@ def test_a_limit_in_a_policy_counts_too(nixie, broker):
     broker.put(broker.dlq, numbered(5))
     nixie.collect(5)
     job = nixie.redrive(topic=limited)
-    await_wait(nixie, job, "half of its length limit")
+    await_wait(nixie, job, "kept for live messages")
     nixie.call("PATCH", f"/redrives/{job['id']}", {"state": "cancelled"})
     eventually(lambda: len(nixie.letters()) == 3)
     assert broker.depth(limited) == 2

@@ -111,6 +111,40 @@ def test_purged_messages_are_no_longer_ahead_of_the_sample(nixie, broker):
     eventually(lambda: work()["sent"] == 2, 120)
 
 
+def test_a_purge_is_no_proof(nixie, broker):
+    broker.put(broker.dlq, numbered(3))
+    nixie.collect(3, observe_seconds=1)
+    await_statistics(broker, broker.work)
+    path = f"/redrives/{nixie.redrive(topic=broker.work)['id']}"
+    eventually(lambda: "has no consumer" in str(nixie.call("GET", path)["waiting_for"]), 120)
+    broker.channel.queue_purge(broker.work)
+    eventually(lambda: nixie.call("GET", path)["state"] == "done", 120)
+    job = nixie.call("GET", path)
+    assert job["unverified"] == 3 and "by a purge" in job["missing_proof"], job
+
+
+def test_the_counters_of_a_priority_queue_are_no_proof(nixie, broker):
+    queue = broker.declare(broker.work + "-priorities", broker.dlq, max_priority=5)
+    broker.put(broker.dlq, ["letter"])
+    nixie.collect(1, observe_seconds=6)
+    broker.put(queue, ["live"] * 5, priority=5)
+    worker = broker.connection.channel()
+    worker.basic_qos(prefetch_count=1)
+    deliveries = worker.consume(queue, inactivity_timeout=60)
+    await_statistics(broker, queue)
+    path = f"/redrives/{nixie.redrive(topic=queue)['id']}"
+
+    def work():
+        broker.put(queue, ["live"], priority=5)
+        method, _, body = next(deliveries)
+        assert body == b"live"
+        worker.basic_ack(method.delivery_tag)
+        return nixie.call("GET", path)["state"] == "done"
+    eventually(work, 180)
+    job = nixie.call("GET", path)
+    assert job["unverified"] == 1 and "higher priority" in job["missing_proof"], job
+
+
 def test_consumers_that_hide_a_letter_give_no_proof(nixie, broker):
     """One does not acknowledge at all. In two busy queues, other messages pass a letter that is kept or requeued."""
     reasons = {"auto": "does not acknowledge", "keeps": "hold more unacknowledged", "requeues": "keep requeuing", "healthy": None}
