@@ -176,8 +176,9 @@ static void conclude_without_figures(const struct rabbit_statistics *s,
 void rabbit_statistics_note_idle(struct rabbit_statistics *s, const struct rabbit_client *c,
                                  struct span queue, int64_t ready) {
     struct rabbit_figures f;
-    if (s->ready_max == 0 && rabbit_figures_read(c, queue, &f))
+    if (!s->has_first && rabbit_figures_read(c, queue, &f))
         note_figures(s, &f, ready, clock_awake_ms());
+    s->ready_max = MAX(s->ready_max, ready);
 }
 
 void rabbit_statistics_conclude(struct rabbit_statistics *s, const struct rabbit_client *c,

@@ -30,11 +30,11 @@ bool rabbit_figures_read(const struct rabbit_client *c, struct span queue,
 struct rabbit_statistics {
     int64_t current_at;  /* until then, the statistics are not taken to include the cohort */
     int64_t first_ready; /* the ready messages at the first reading with figures */
-    int64_t ready_max;   /* and the maximum at later ones */
-    int64_t reductions;  /* at the latest reading; it differs in each snapshot */
-    unsigned snapshots;  /* the different values seen */
-    int64_t deliveries;  /* at the latest reading; the counter falls when the broker restarts */
-    int64_t goal;        /* the count of settled messages that can include the cohort; 0: unknown */
+    int64_t ready_max;  /* the maximum of those that the first snapshot cannot count as delivered */
+    int64_t reductions; /* at the latest reading; it differs in each snapshot */
+    unsigned snapshots; /* the different values seen */
+    int64_t deliveries; /* at the latest reading; the counter falls when the broker restarts */
+    int64_t goal;       /* the count of settled messages that can include the cohort; 0: unknown */
     bool is_behind;
     int64_t caught_up_at; /* the first reading at which the goal was reached; 0: none */
     bool has_first;

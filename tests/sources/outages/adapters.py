@@ -32,6 +32,7 @@ def pulsar_command(kind):
 
 
 class Adapter:
+    TAKEN = "has taken"  # in the reason of a job whose letters were consumed
     secrets, options = {}, {}
 
     def dead_letter(self, bodies):
@@ -131,6 +132,7 @@ class Pulsar(Adapter):
 
 
 class RabbitMQ(Adapter, RabbitBroker):
+    TAKEN = "has a consumer"  # this broker has no statistics, and so gives no proof
     QUEUE_DECLARE = rb"\0\x32\0\x0a"
     TRAFFIC = {"test": QUEUE_DECLARE, "check": rb"permission-test", "evidence": QUEUE_DECLARE + rb"...q\d+-work\x01"}
 

@@ -75,10 +75,17 @@ def test_pulsar_rejects_a_message(nixie, app, network, code, is_uncertain):
 def test_a_throttled_admin_api_does_not_stop_a_sample(nixie, app, network):
     def reason():
         return str(nixie.call("GET", f"/redrives/{job['id']}")["waiting_for"])
+
+    def throttle(data):
+        return data.replace(b"HTTP/1.1 200", b"HTTP/1.1 429")
     nixie.collect(2)
-    network.edit_reply = lambda data: data.replace(b"HTTP/1.1 200", b"HTTP/1.1 429")
+    network.edit_reply = throttle
     job = nixie.redrive(sample=1)
-    eventually(reason, lambda text: "429" in text)
+    eventually(reason, lambda text: "limits of the topic cannot be read" in text and "429" in text)
+    network.edit_reply = bytes
+    eventually(reason, lambda text: "has not acknowledged" in text)
+    network.edit_reply = throttle
+    eventually(reason, lambda text: "cursors" in text and "429" in text)
     network.edit_reply = bytes
     app.consume()
     eventually(reason, lambda text: "has taken" in text)
@@ -86,6 +93,7 @@ def test_a_throttled_admin_api_does_not_stop_a_sample(nixie, app, network):
 
 @pytest.mark.parametrize("connector", ["rabbitmq"])
 def test_a_full_queue_has_no_duplicates(nixie, app):
+    del app.options["management-url"]  # so that Nixie does not know the limit
     full = app.declare(app.work + "-full", max_length=2, overflow="reject-publish")
     app.put(full, ["x", "y"])
     nixie.collect(2)

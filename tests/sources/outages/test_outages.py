@@ -103,13 +103,13 @@ class Scenario:
         def reason():
             job = self.job()
             assert job["state"] != "stopped", job
-            assert self.consumed or "has taken" not in str(job["waiting_for"])
+            assert self.consumed or self.app.TAKEN not in str(job["waiting_for"])
             return job["waiting_for"] or ""
         healthy = wait_for(reason, NOT_TAKEN.search)
         if self.phase == "evidence":
             self.outage(report=lambda: (text := reason()) != healthy and text)
             wait_for(reason, lambda text: text == healthy)
-        wait_for(lambda: self.consumed.extend(self.app.consume()) or reason(), lambda text: "has taken" in text)
+        wait_for(lambda: self.consumed.extend(self.app.consume()) or reason(), lambda text: self.app.TAKEN in text)
 
     def check_ledger(self):
         """Each letter was consumed or is still dead, and the job has announced every repeat."""
