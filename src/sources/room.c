@@ -100,7 +100,7 @@ static void review_burst(struct room *r, int64_t ttl_ms, int64_t now) {
 }
 
 /* The counter may lag too, so the goal is set only when it covers the time before the send. Returns true once the letters have left. */
-static bool follow_probe(struct room *r, int64_t now) {
+static bool follow_probe(struct room *r, int64_t ttl_ms, int64_t now) {
     struct room_probe *p = &r->probe;
     if (p->goal == 0 && now - p->sent_at >= r->load.lag_ms)
         p->goal = r->taken + p->ahead;
@@ -109,7 +109,7 @@ static bool follow_probe(struct room *r, int64_t now) {
     if (r->unsettled <= r->sent - p->sent)
         return true;
     p->seen_at = now;
-    p->has_waited |= r->depth > 0;
+    p->has_waited |= r->own > r->sent - p->sent && now - p->sent_at >= ttl_ms / 4;
     return false;
 }
 
@@ -133,7 +133,7 @@ static void adapt_window(struct room *r, int64_t ttl_ms, int64_t now) {
 }
 
 static void review_probe(struct room *r, int64_t ttl_ms, int64_t now) {
-    if (r->probe.letters == 0 || !follow_probe(r, now))
+    if (r->probe.letters == 0 || !follow_probe(r, ttl_ms, now))
         return;
     if (ttl_ms >= 0)
         adapt_window(r, ttl_ms, now);
@@ -163,8 +163,8 @@ void room_note_reading(struct room *r, const struct destination_limits *limits,
     r->total = total;
     r->depth_min = MAX(MIN(r->depth_min, depth), load->messages);
     r->unsettled = MIN(r->unsettled, total);
-    review_probe(r, limits->ttl_ms, now);
     r->own = MIN(r->own, depth);
+    review_probe(r, limits->ttl_ms, now);
     r->read_at = now;
     if (limits->ttl_ms < 0)
         return;

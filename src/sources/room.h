@@ -21,7 +21,7 @@ struct room_probe {
     int64_t ahead;   /* the messages up to the last of them */
     int64_t goal;    /* the value of `taken` at which they have left; 0: not known yet */
     int64_t seen_at; /* the latest reading that may have included one */
-    bool has_waited; /* the consumers did not take them at once */
+    bool has_waited; /* one may have been undelivered for a quarter of the time to live */
 };
 
 /* The history of one destination. Zeros are the initial state. */

@@ -192,6 +192,16 @@ static void nothing_expires_and_the_consumer_sets_the_pace(void) {
     }
 }
 
+static void a_brief_wait_does_not_keep_the_window_small(void) {
+    for (int live_per_10_s = 5; live_per_10_s <= 25; live_per_10_s++) {
+        struct scenario s = with_ttl(5000, 4, 100);
+        s.live_per_s = live_per_10_s / 10.0;
+        s.backlog = 3;
+        const struct result r = run(s, 150);
+        CHECK(r.lost == 0 && r.sent == 100);
+    }
+}
+
 static void a_steady_backlog_admits_letters_only_below_half_of_the_time_to_live(void) {
     struct scenario s = with_ttl(60000, 10, 1000);
     s.live_per_s = 10;
@@ -300,6 +310,7 @@ static void a_letter_above_the_limit_never_fits(void) {
 
 int main(void) {
     RUN(nothing_expires_and_the_consumer_sets_the_pace);
+    RUN(a_brief_wait_does_not_keep_the_window_small);
     RUN(a_steady_backlog_admits_letters_only_below_half_of_the_time_to_live);
     RUN(a_hung_consumer_costs_few_letters_and_the_rest_follow_its_recovery);
     RUN(slow_letters_do_not_follow_the_rate_of_live_messages);
