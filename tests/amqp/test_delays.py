@@ -18,10 +18,11 @@ def take(channel, queue, count=1):
     """So many messages of the queue, acknowledged."""
     got, deadline = [], time.monotonic() + 10
     while len(got) < count and time.monotonic() < deadline:
-        method, properties, body = channel.basic_get(queue, auto_ack=True)
+        method, properties, body = channel.basic_get(queue)
         if method is None:
             channel.connection.sleep(0.01)
         else:
+            channel.basic_ack(method.delivery_tag)
             got.append((properties, body))
     assert len(got) == count, f"{len(got)} of {count} came to {queue}"
     return got

@@ -78,7 +78,7 @@ def test_a_success_after_retries_is_a_success(shop, route):  # noqa: F811
     for _ in range(2):
         app.retry()
         assert outcome(job) == (0, 0, 1)
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: outcome(job) == (1, 0, 0))
     assert shop.api.letters() == []
 
@@ -124,7 +124,7 @@ def test_the_letter_of_a_listener_that_has_stopped_is_listed_and_can_be_redriven
     eventually(lambda: [letter["queue"] for letter in app.queue.letters()] == ["dlq"])
     assert outcome(first) == (0, 0, 1)
     second = shop.redrive(app.name)
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: (outcome(first), outcome(second)) == ((0, 1, 0), (1, 0, 0)))
 
 
@@ -288,7 +288,7 @@ def test_a_failure_counts_although_another_subscribers_connection_publishes_it(s
 def test_only_a_retry_revokes_the_success_of_a_finished_job(shop, headers, expected):  # noqa: F811
     app = Application(shop, "delay")
     job = shop.redrive(app.name)
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: job()["state"] == "done")
     shop.publish(headers, app.name)
     app.park()
@@ -304,7 +304,7 @@ def test_a_job_awaits_a_listener_that_starts_after_the_worker(shop, route):  # n
     eventually(app.queue.letters)
     app.attach_listener()
     app.listen(app.name)
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: outcome(job) == (1, 0, 0))
 
 
@@ -366,7 +366,7 @@ def test_a_listeners_retry_is_not_that_of_an_equal_message_in_the_work_queue(sho
     held = app.get(app.name)
     app.retry()
     app.channel.basic_ack(held[0].delivery_tag)
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: outcome(job) == (2, 0, 0))
 
 
@@ -378,7 +378,7 @@ def test_a_restart_between_retries_is_no_death(shop, route):  # noqa: F811
     app.restart_server()
     app.attach_listener()
     app.retry()
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: outcome(job) == (1, 0, 0))
 
 
@@ -397,7 +397,7 @@ def test_a_job_awaits_retries_that_follow_their_acknowledgement(shop, is_parked)
     if is_parked:
         app.move(app.name, "lot")
     else:
-        app.get(app.name, auto_ack=True)
+        app.take(app.name)
     eventually(lambda: job()["state"] == "done")
     assert outcome(job) == (2 - is_parked, is_parked, 0)
     assert [letter["redrive_count"] for letter in app.queue.letters()] == [1] * is_parked
@@ -413,7 +413,7 @@ def test_other_subscribers_of_the_retries_are_no_part_of_the_job(shop, subscribe
     job = shop.redrive(app.name)
     app.retry()
     app.retry()
-    app.get(app.name, auto_ack=True)
+    app.take(app.name)
     eventually(lambda: outcome(job) == (1, 0, 0))
     assert shop.audit.counts()["pending"] == 2
 

@@ -124,7 +124,7 @@ def test_the_plan_names_a_retry_counter_and_removing_it_leaves_no_letter(lot):
     option = "--remove", "header.x-retry-count"
     assert " ".join(option) in lot.plan("orders")["retry_counter"] and "retry_counter" not in lot.plan("orders", *option)
     job = json.loads(lot.cli("redrive", "orders", "--all", *option, "--yes", "--no-wait").stdout)["id"]
-    received = [lot.get("orders", auto_ack=True) for _ in range(3)]
+    received = [lot.take("orders") for _ in range(3)]
     assert [(body, properties.headers or {}) for _, properties, body in received] == [(b"a", {"tenant": "t"}), (b"b", {}), (b"c", {})]
     assert lot.cli("jobs", job, "--watch").returncode == 0 and lot.shop.api.letters() == []
 
@@ -139,7 +139,7 @@ def test_one_failure_in_two_error_queues_is_sent_once_on_request(lot):
         lot.channel.basic_ack(method.delivery_tag)
     assert lot.plan("orders")["same_failure"].startswith("3 of these") and "--once" in lot.plan("orders")["same_failure"]
     job = json.loads(lot.cli("redrive", "orders", "--all", "--once", "--yes", "--no-wait").stdout)["id"]
-    assert sorted(lot.get("orders", auto_ack=True)[2] for _ in range(3)) == [b"order", b"tick", b"tick"]
+    assert sorted(lot.take("orders")[2] for _ in range(3)) == [b"order", b"tick", b"tick"]
     done = lot.cli("jobs", job, "--watch")
     assert done.returncode == 0 and counts(json.loads(done.stdout), "succeeded", "discarded") == (3, 3)
     assert lot.shop.api.letters() == []

@@ -52,7 +52,7 @@ def test_a_success_after_relayed_retries_is_a_success(shop, counter):  # noqa: F
     for _ in range(2):
         app.retry(counter)
         assert outcome(job) == (0, 0, 1)
-    app.get("work", auto_ack=True)
+    app.take("work")
     eventually(lambda: outcome(job) == (1, 0, 0))
     assert app.work.letters() == []
 
@@ -76,7 +76,7 @@ def test_an_acknowledgement_in_the_relay_proves_no_success(shop):  # noqa: F811
     app = Application(shop)
     job = shop.redrive("work")
     app.delay()
-    app.get("relay", auto_ack=True)
+    app.take("relay")
     eventually(lambda: job().get("unverified") == 1)
     assert outcome(job) == (0, 0, 0) and "suspected_failure" not in job()
 
@@ -103,5 +103,5 @@ def test_a_retry_that_a_delay_returns_is_not_with_a_relay(shop):  # noqa: F811
     app.channel.queue_declare("short", durable=True, arguments=leads_to("work", **{"x-message-ttl": 1}))
     job = shop.redrive("work")
     app.move("work", "short", {"x-retries": 9})
-    app.get("work", auto_ack=True)
+    app.take("work")
     eventually(lambda: outcome(job) == (1, 0, 0))

@@ -26,7 +26,7 @@ def test_it_has_died_again_whatever_happens_in_that_queue(app, event, acks_first
     job = app.shop.redrive("lot", to="orders")
     if event == "claim":
         app.shop.publish(None, "lot", b"other")
-        app.get("lot", auto_ack=True)
+        app.take("lot")
     elif event == "consumer":
         app.shop.connect("guest", "guest").basic_consume("lot", lambda *_: None)
     elif event == "restart":

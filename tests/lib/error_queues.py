@@ -90,9 +90,16 @@ class Lot:
         eventually(lambda: received.append(self.channel.basic_get(queue, auto_ack)) or received[-1][0])
         return received[-1]
 
+    def take(self, queue):
+        """Returns the next message, which it has acknowledged."""
+        delivery = self.get(queue)
+        self.channel.basic_ack(delivery[0].delivery_tag)
+        self.channel.queue_declare(queue, passive=True)  # the acknowledgement has arrived
+        return delivery
+
     def move(self, source, to, headers=None, acks_first=False):
         """Returns the message as it was delivered."""
-        method, properties, body = self.get(source, acks_first)
+        method, properties, body = self.take(source) if acks_first else self.get(source)
         self.shop.publish({**(properties.headers or {}), **(headers or {})}, to, body)
         if not acks_first:
             self.channel.basic_ack(method.delivery_tag)
