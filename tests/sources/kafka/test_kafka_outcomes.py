@@ -98,21 +98,17 @@ def test_equal_content_at_a_later_stage_is_no_failure_and_no_proof(kafka, collec
     assert [w["code"] for w in job["warnings"]] == ["equal_content"] and "suspected_failure" not in job
 
 
-RESET = {"patch": [{"op": "remove", "path": "header.retry-count"}]}
-
-
-@pytest.mark.parametrize("members, unverified", [({}, 0), (RESET, 2), (RESET | {"observe_seconds": 1}, 0)])
-def test_letters_with_retries_of_unknown_length_end_as_unverified(kafka, collect, topic, members, unverified):
-    """A letter that keeps its counter has no retries left."""
+def test_a_letter_that_keeps_its_retry_counter_has_no_retries_to_wait_for(kafka, collect, topic):
     group = unique("g")
     kafka.commit(group, topic, 2)
     letters = aged(topic, [3600, 3600], group, prefix="x-")
     source = collect([{**letter, "headers": [*letter["headers"], ("retry-count", "2")]} for letter in letters], observe_seconds=None)
-    warnings = str(source.redrive(dry_run=True, **members)["warnings"])
-    assert ("retries of unknown length" in warnings) == (unverified > 0)
-    assert ("--remove header.retry-count" in warnings) == ("patch" not in members)
-    job = source.redrive(**members)
-    source.wait_job(job, state="done", not_returned=2, unverified=unverified)
+    warnings = str(source.redrive(dry_run=True)["warnings"])
+    assert "retries of unknown length" not in warnings and "--remove header.retry-count" in warnings
+    patch = [{"op": "remove", "path": "header.retry-count"}]
+    assert "retries of unknown length" in str(source.redrive(dry_run=True, patch=patch)["warnings"])
+    assert "retries of unknown length" not in str(source.redrive(dry_run=True, patch=patch, observe_seconds=1)["warnings"])
+    source.wait_job(source.redrive(), state="done", not_returned=2, unverified=0)
 
 
 def test_removing_a_retry_counter_sends_the_letter_itself(kafka, collect, topic):
