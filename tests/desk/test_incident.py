@@ -57,8 +57,11 @@ class AmqpExchangeInVhost:
         return ["shop-events", "order.eu", *properties.values()]
 
     def receive(self):
-        method, _, body = self.channel.basic_get("orders", auto_ack=True)
-        return [body.decode()] if method else []
+        method, _, body = self.channel.basic_get("orders")
+        if method is None:
+            return []
+        self.channel.basic_ack(method.delivery_tag)
+        return [body.decode()]
 
 
 class SqsFifo:
