@@ -70,7 +70,7 @@ sources_files = files(
   'pulsar/evidence.c',
   'pulsar/frame.c',
   'pulsar/inspect.c',
-  'pulsar/limits.c',
+  'pulsar/topic_limits.c',
   'pulsar/names.c',
   'pulsar/probe.c',
   'pulsar/pulsar.c',

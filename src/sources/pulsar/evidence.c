@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "sources/pulsar/acknowledgements.h"
-#include "sources/pulsar/limits.h"
 #include "sources/pulsar/record.h"
+#include "sources/pulsar/topic_limits.h"
 #include "sources/pulsar/writer.h"
 
 #include <stdarg.h>

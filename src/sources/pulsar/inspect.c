@@ -1,8 +1,8 @@
 #include "sources/pulsar/inspect.h"
 
 #include "base/mem.h"
-#include "sources/pulsar/limits.h"
 #include "sources/pulsar/record.h"
+#include "sources/pulsar/topic_limits.h"
 #include "sources/pulsar/writer.h"
 
 #include <inttypes.h>

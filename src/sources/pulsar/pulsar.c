@@ -2,10 +2,10 @@
 
 #include "sources/pulsar/evidence.h"
 #include "sources/pulsar/inspect.h"
-#include "sources/pulsar/limits.h"
 #include "sources/pulsar/names.h"
 #include "sources/pulsar/probe.h"
 #include "sources/pulsar/reader.h"
+#include "sources/pulsar/topic_limits.h"
 #include "sources/pulsar/writer.h"
 
 static const struct source_option options[] = {

@@ -1,4 +1,4 @@
-#include "sources/pulsar/limits.h"
+#include "sources/pulsar/topic_limits.h"
 
 #include "base/json_member.h"
 #include "sources/pulsar/writer.h"
