@@ -15,7 +15,7 @@ struct verb {
     /* Writes the body, and what stands behind "/queues/NAME/messages/ID" in the path. */
     void (*write)(struct remote *r, const struct input_id *id);
     void (*before)(struct remote *r, const char *queue,
-                   uint64_t id);             /* optional; may make its own requests */
+                   uint64_t id);           /* optional; may make its own requests */
     void (*after)(const struct remote *r); /* optional; for each success */
     const struct column *columns;
     size_t column_count;
