@@ -169,7 +169,7 @@ static void report_limits(struct pulsar_admin *admin, const struct check *k) {
         source_destination_report(d, FINDING_NOTE,
                                   "%s has a backlog quota of %" PRId64
                                   " bytes, so letters are sent only while its slowest "
-                                  "subscription uses less than half of it.",
+                                  "subscription uses less than three quarters of it.",
                                   k->topic, limits.bytes_max);
     if (limits.ttl_ms >= 0)
         source_destination_report(d, FINDING_NOTE,
