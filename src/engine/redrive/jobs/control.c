@@ -68,14 +68,16 @@ static uint64_t count_unproven(const struct job *j) {
 struct span job_missing_proof(const struct job *j) {
     const struct job_sending *s = &j->sending;
     const char *reason = s->missing_proof ? s->missing_proof : s->sample_obstacle;
-    if (reason == NULL && s->equal_contents > 0)
+    if (reason != NULL)
+        return span_str(reason);
+    if (s->equal_contents > 0)
         return span_str("new dead letters of another topic have their content");
-    if (reason == NULL && j->image.without_evidence)
+    if (j->image.without_evidence)
         return span_str("the job did not wait for evidence");
+    if (s->suspected_failure != NULL)
+        return span_str(s->suspected_failure);
     return span_str(
-        reason                 ? reason
-        : s->suspected_failure ? s->suspected_failure
-        : j->image.is_outbound
+        j->image.is_outbound
             ? "the source did not see a consumer take them"
             : "their consumer did not acknowledge them, or published them to another queue" PASSED_ON_ADVICE);
 }
