@@ -96,6 +96,7 @@ struct letter_new {
     uint64_t id;
     struct span payload, headers, key;
     uint8_t max_retries, retry_count, priority;
+    bool has_own_max_retries;
     enum reason reason;
     uint32_t deliveries, redrive_count;
     int64_t created_at, died_at, first_failed_at, ttl_ms;

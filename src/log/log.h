@@ -18,9 +18,9 @@
 #define LOG_SEGMENT_BYTES_MIN (256 * 1024)
 #define LOG_RECORD_ALIGN 8
 #define LOG_FORMAT_VERSION 2 /* 1 had no dead letters' table; it was never released */
-/* The newest format of records that this program reads. Formats 3 to 10 only add record types and fields,
+/* The newest format of records that this program reads. Formats from 3 on only add record types and fields,
  * so segment headers still carry LOG_FORMAT_VERSION. */
-#define LOG_RECORD_FORMAT 11
+#define LOG_RECORD_FORMAT 12
 
 /* A piece of the log that ends with a whole frame; or with the frame that ends a segment. */
 #define LOG_PIECE_WHOLE 1

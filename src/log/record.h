@@ -155,11 +155,14 @@ enum crowd {
     CROWD_MOST = 3,
 };
 
+#define OWN_MAX_RETRIES_FORMAT 12
+
 /* The part of a message that changes. */
 struct message_image {
     enum state state;
     enum reason reason;
     uint8_t retry_count, max_retries, priority;
+    bool has_own_max_retries; /* format 12: its producer set max_retries */
     /* next_at is set by a failure; dead or discarded: it was pending in a dead-letter queue */
     bool is_retry;
     uint32_t deliveries;
@@ -214,6 +217,7 @@ struct source_image {
     int64_t ttl_ms;
     uint64_t order_key, order_rank; /* rank 0 = not ordered */
     uint8_t max_retries, priority;
+    bool has_own_max_retries; /* format 12 */
 };
 
 /* Format 10: the uid in a message's headers (model/uid.h). It is in the meta part, because recovery may leave the data unread, and because

@@ -201,6 +201,7 @@ struct message_view {
     enum state state;
     enum reason reason;
     uint8_t retry_count, max_retries, priority;
+    bool has_own_max_retries; /* its producer set max_retries */
     uint32_t deliveries;
     uint32_t tries; /* deliveries that count against the limit, including one in progress */
     uint32_t delivery_limit; /* of its queue, on `tries`; 0 = none */
@@ -233,6 +234,7 @@ struct message_view {
     /* the dead letter; all 0 or empty for a message that never died */
     /* Before a move to a dead-letter queue changed them; otherwise the current values. */
     uint8_t source_priority, source_max_retries;
+    bool source_has_own_max_retries;
     int64_t source_ttl_ms;
     uint64_t dead_seq;       /* while it is dead or discarded */
     int64_t dead_expires_at; /* when retention discards it, 0 = never; discarded: when it is gone */

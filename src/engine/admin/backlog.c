@@ -53,8 +53,10 @@ static enum err update_message(struct engine *e, const struct slot *s,
         r.image.expires_at = updated_expiry(e, s, &r.image, c->old_ttl_ms, policy->ttl_ms);
     r.image.expires_at = updated_expiry(
         e, s, &r.image, is_superseded ? c->ttl_ms : q->effective.base.ttl_ms, policy->ttl_ms);
-    if (is_superseded ? s->max_retries == c->max_retries || s->max_retries == c->old_max_retries
-                      : s->max_retries == q->effective.base.max_retries)
+    const bool has_queue_limit =
+        is_superseded ? s->max_retries == c->max_retries || s->max_retries == c->old_max_retries
+                      : s->max_retries == q->effective.base.max_retries;
+    if (has_queue_limit && !s->has_own_max_retries)
         r.image.max_retries = policy->max_retries;
     if (r.image.expires_at == x->expires_at && r.image.max_retries == s->max_retries)
         return OK;

@@ -195,6 +195,10 @@ static void make_letter(const struct engine *e, const struct letter_new *l,
                                                                     : REDRIVE_COUNT_MOST);
 }
 
+static bool keeps_own_max_retries(const struct engine *e, const struct letter_new *l) {
+    return l->has_own_max_retries && log_allows_format(e->log, OWN_MAX_RETRIES_FORMAT);
+}
+
 static struct record_message message_of(const struct engine *e, const struct queue *q,
                                         const struct letter_new *l, uint64_t id,
                                         const struct group_choice *choice) {
@@ -206,6 +210,7 @@ static struct record_message message_of(const struct engine *e, const struct que
         .how = MESSAGE_IMPORTED,
         .image = {.retry_count = l->retry_count,
                   .max_retries = l->max_retries,
+                  .has_own_max_retries = keeps_own_max_retries(e, l),
                   .priority = l->priority,
                   .updated_at = l->died_at,
                   .expires_at = l->ttl_ms ? l->created_at + l->ttl_ms : 0},
@@ -365,6 +370,7 @@ static void restore_death(struct engine *e, int64_t now, const struct queue *q,
                                           .order_rank = position.order_rank,
                                           .ttl_ms = l->ttl_ms,
                                           .max_retries = l->max_retries,
+                                          .has_own_max_retries = keeps_own_max_retries(e, l),
                                           .priority = l->priority};
 }
 
@@ -383,6 +389,7 @@ static void append_pending(struct engine *e, int64_t now, const struct queue *q,
                                      .ttl_ms = has_died ? -1 : l->ttl_ms};
     struct record_message m;
     message_for(e, q, now, &copy, &m);
+    m.image.has_own_max_retries = !has_died && keeps_own_max_retries(e, l);
     m.created_at = l->created_at;
     m.origin_id = first_id(l);
     m.origin = l->origin;

@@ -86,6 +86,8 @@ void message_for(const struct engine *e, const struct queue *q, int64_t now,
     *ret = (struct record_message){
         .id = e->st.next_id,
         .image = {.max_retries = m->max_retries ? m->max_retries : p->max_retries,
+                  .has_own_max_retries =
+                      m->max_retries != 0 && log_allows_format(e->log, OWN_MAX_RETRIES_FORMAT),
                   .updated_at = now,
                   .next_at = delay_ms > 0 ? now + delay_ms : 0},
         .created_at = now,

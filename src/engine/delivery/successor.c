@@ -149,6 +149,7 @@ static void derive_source(struct engine *e, const struct predecessor *p, const s
                                       .order_key = p->image.order_key,
                                       .order_rank = keeps_position(e, p) ? p->image.order_rank : 0,
                                       .max_retries = p->image.max_retries,
+                                      .has_own_max_retries = p->image.has_own_max_retries,
                                       .priority = p->image.priority};
     if (message_is_delayed(e, to, m) && log_allows_format(e->log, LIFECYCLE_FORMAT)) {
         (void)need_letter(&m->image);

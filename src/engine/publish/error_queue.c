@@ -194,6 +194,7 @@ static void append_in_origin(struct arriving *a, const struct queue *origin,
     r.queue = origin->number;
     r.idempotency_until = 0;
     r.image = (struct message_image){.max_retries = settings.image.max_retries,
+                                     .has_own_max_retries = settings.image.has_own_max_retries,
                                      .priority = settings.image.priority,
                                      .updated_at = a->now,
                                      .has_letter = true,

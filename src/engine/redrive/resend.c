@@ -429,6 +429,7 @@ static void apply_row_settings(const struct engine *e, struct resend_plan *p,
     message_for(e, p->to, p->now, &p->row.message, &fresh);
     p->message.ttl_ms = fresh.ttl_ms;
     image->max_retries = fresh.image.max_retries;
+    image->has_own_max_retries = fresh.image.has_own_max_retries;
     image->priority = fresh.image.priority;
     image->next_at = fresh.image.next_at;
     image->expires_at = fresh.image.expires_at;
@@ -456,6 +457,7 @@ static void enter_other_queue(const struct engine *e, struct resend_plan *p) {
     if (m->source.queue && slot_source(&e->st, p->slot).n == 0) /* a copy that failed on its own */
         m->failed_id = 0;
     m->image.max_retries = saved.max_retries;
+    m->image.has_own_max_retries = saved.has_own_max_retries;
     m->image.expires_at = expiry(e, p, m->ttl_ms);
     if (m->image.is_ordered && saved.order_rank && saved.queue == p->to->number) {
         m->image.order_key = saved.order_key;
@@ -560,6 +562,7 @@ static struct record_state build_copy(struct engine *e, struct resend_plan *p,
     m->is_restored = false;
     m->trail = (struct span){0};
     m->image = (struct message_image){.max_retries = (uint8_t)s->max_retries,
+                                      .has_own_max_retries = s->has_own_max_retries,
                                       .priority = (uint8_t)s->priority,
                                       .updated_at = p->now};
     struct predecessor original = predecessor_of(e, SUCCESSOR_EDIT, s, &p->stored, 1);

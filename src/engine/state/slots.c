@@ -207,6 +207,7 @@ struct message_image slot_image(const struct engine_state *st, const struct slot
         .reason = (enum reason)x->reason,
         .retry_count = x->retry_count,
         .max_retries = (uint8_t)s->max_retries,
+        .has_own_max_retries = s->has_own_max_retries,
         .priority = (uint8_t)s->priority,
         .is_retry = x->is_retry,
         .deliveries = (uint32_t)s->deliveries,

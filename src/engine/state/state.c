@@ -436,6 +436,7 @@ void slot_take_image(struct engine_state *st, uint32_t i, const struct message_i
     s->state = (unsigned)m->state & 7;
     s->priority = m->priority;
     s->max_retries = m->max_retries;
+    s->has_own_max_retries = m->has_own_max_retries;
     s->updated_at = (uint64_t)m->updated_at & UPDATED_AT_MOST;
     s->deliveries = m->deliveries & LIMIT_DELIVERIES;
     s->untried = m->untried;

@@ -94,7 +94,9 @@ struct slot {
     uint64_t is_shared : 1; /* its payload is in a record of its own (payload_table.h) */
     uint64_t updated_at : 42; /* milliseconds since the epoch: until the year 2109 */
     uint64_t deliveries : 22;
-    uint64_t position8 : 56; /* of its whole image in the log, / 8 */
+    uint64_t position8 : 55; /* of its whole image in the log, / 8 */
+    /* Its producer set max_retries, which was therefore not taken from a queue. */
+    uint64_t has_own_max_retries : 1;
     uint64_t max_retries : 8;
     uint32_t bytes8 : 30; /* of that record, / 8 */
     /* Not durable (suspended.h): */
@@ -120,7 +122,7 @@ struct slot {
 #define IDEMPOTENCY_UNTIL_MAX ((UINT64_C(1) << 48) - 1) /* above LIMIT_TIME_MS */
 #define EXTRA_TIME_MAX ((INT64_C(1) << 55) - 1)         /* the same */
 #define BYTES8_MAX ((UINT32_C(1) << 30) - 1)
-#define POSITION8_MOST ((UINT64_C(1) << 56) - 1)
+#define POSITION8_MOST ((UINT64_C(1) << 55) - 1)
 _Static_assert(sizeof(struct slot) == 56, "the memory of a pending message is a promise");
 
 /* The small members fill the words of the large ones. */

@@ -75,6 +75,7 @@ static struct record_message message_from_memory(const struct engine_state *st,
                                          .order_key = hold->key,
                                          .order_rank = hold->rank,
                                          .max_retries = (uint8_t)s->max_retries,
+                                         .has_own_max_retries = s->has_own_max_retries,
                                          .priority = s->priority};
     return m;
 }

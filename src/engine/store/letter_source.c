@@ -64,20 +64,24 @@ void source_save(const struct queue *q, struct record_message *m) {
         .order_key = m->image.order_key,
         .order_rank = m->image.order_rank,
         .max_retries = m->image.max_retries,
+        .has_own_max_retries = m->image.has_own_max_retries,
         .priority = m->image.priority,
     };
 }
 
 struct source_image source_settings(const struct engine *e, const struct slot *s,
                                     const struct queue *to, const struct record_message *m) {
-    struct source_image current = {
-        .ttl_ms = m->ttl_ms, .max_retries = m->image.max_retries, .priority = m->image.priority};
+    struct source_image current = {.ttl_ms = m->ttl_ms,
+                                   .max_retries = m->image.max_retries,
+                                   .has_own_max_retries = m->image.has_own_max_retries,
+                                   .priority = m->image.priority};
     if (!letter_is_moved(e, s) && slot_source(&e->st, s).n == 0)
         return current;
     if (m->source.queue)
         return m->source;
     current.ttl_ms = to->effective.base.ttl_ms; /* moved in an older record format */
     current.max_retries = to->effective.base.max_retries;
+    current.has_own_max_retries = false;
     return current;
 }
 

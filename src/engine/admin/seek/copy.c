@@ -60,6 +60,7 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
                                   .delay_ms = is_scheduled ? x->next_at - now : 0,
                                   .ttl_ms = successor_ttl_ms(e, SUCCESSOR_SEEK, s, now)};
     message_for(e, to, now, &m, ret);
+    ret->image.has_own_max_retries = is_own && s->has_own_max_retries;
     ret->shared_payload = old->shared_payload;
     ret->damaged_at = old->damaged_at;
     ret->provenance = old->provenance; /* with it, the headers may be only in the envelope */

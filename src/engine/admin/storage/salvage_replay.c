@@ -194,6 +194,7 @@ static void prepare_run(struct salvage *v, const struct record_run *r) {
         const struct message_image old = slot_image(&v->st, s);
         const struct message_image plain = {.state = STATE_PENDING,
                                             .max_retries = old.max_retries,
+                                            .has_own_max_retries = old.has_own_max_retries,
                                             .priority = old.priority,
                                             .deliveries = old.deliveries,
                                             .updated_at = r->at};

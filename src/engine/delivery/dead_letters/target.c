@@ -534,6 +534,7 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     m->image.is_retry = m->image.is_alone = m->image.in_company = false;
     m->image.retry_count = 0;
     m->image.max_retries = to->effective.base.max_retries;
+    m->image.has_own_max_retries = false;
     if (!m->image.has_letter) { /* it never died: what it was handed out for is remembered there */
         m->image.has_letter = m->image.deliveries > 0;
         m->image.letter.version = VERSION_NONE;
