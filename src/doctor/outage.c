@@ -54,7 +54,7 @@ bool doctor_is_protected(const struct doctor_queue *q) {
 
 /* A Service Bus receiver abandons a message that has failed, and rejects only invalid ones. */
 static bool needs_retry_rejected(const struct doctor_queue *q) {
-    return q->sources == NULL || !(q->sources->effective->retries_rejected ||
+    return q->sources == NULL || !(q->sources->effective->counts_requeues ||
                                    q->sources->effective->is_push || doctor_is_servicebus(q));
 }
 
@@ -66,7 +66,7 @@ bool outage_delayed_retry(const struct doctor_queue *q, struct outage_retries *r
     const struct effective_policy *e = q->sources != NULL ? q->sources->effective : NULL;
     if (e == NULL || e->requeue_delay.kinds == 0 || e->is_push)
         return false;
-    if (!e->retries_rejected) {
+    if (!e->counts_requeues) {
         const uint64_t limit = effective_delivery_limit(e, true);
         *ret =
             (struct outage_retries){limit, requeue_retries_total_ms(&e->requeue_delay, limit - 1)};

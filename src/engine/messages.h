@@ -156,7 +156,7 @@ struct settle {
         delay_ms; /* fail, requeue: instead of the usual wait; release: until due again; -1 = not given */
     int64_t lease_ms;  /* extend: from now; 0 = the queue's */
     bool permanent;    /* fail: dead at once */
-    bool is_final;     /* reject: asks for a dead letter, so `protect` alone does not retry it */
+    bool asks_retry;   /* reject: a framework's hook knows that the failure is not final */
     bool is_automatic; /* succeed: on delivery, because its consumer does not acknowledge */
     /* succeed, extend: also when its lease ran out since: while it waits again, or whoever has it now */
     bool is_late;

@@ -30,7 +30,7 @@ struct tracked_delivery {
     /* Of its latest failure: */
     bool is_lost : 1;
     bool was_requeued_in_group : 1; /* by a consumer that went on */
-    bool has_retry_route : 1;
+    bool is_defect : 1; /* model/stacktrace/defect.h; known only if few messages were failing */
     bool is_unprotected : 1; /* its retry is not suspended */
     bool has_own_wait : 1;   /* a rule has set the wait for its retry, or the consumer a long one */
 };
@@ -64,7 +64,6 @@ struct delivery_end {
     bool had_neighbors;                     /* with other messages */
     bool is_retry_copy;                     /* its consumer had republished it as a retry */
     bool may_be_poll;                       /* it was republished without an error */
-    bool has_retry_route;                   /* it was rejected into a route that returns */
     bool has_rule;
     enum excuse excuse;
     enum pushback pushback;

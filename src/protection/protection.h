@@ -5,12 +5,12 @@
  * of the new messages fail; and if its key is not failing. Without a key, the name of its task serves as one (delivery_end.h).
  *
  * P1 A retry is suspended while the queue does not work for it, and a failure at such a time is free. A first failure has no such
- *    evidence yet. It counts unless the outage is evident, but is never fatal.
+ *    evidence yet. It counts unless the outage is evident.
  * P2 Suspended messages are probed one at a time (gate.h), each less and less often (probe_schedule.h). A success resumes two more.
  *    Both apply only to messages that can be delivered.
- * P3 Waiting is costly for a last delivery, and for a message that has a retry route, crashes its worker or blocks its key. It waits
- *    only while other messages are failing, in the queue or lately in its key. The retry after a first lost delivery waits only in an
- *    ordered queue with a delivery limit. A first loss beside other messages is free.
+ * P3 Waiting is costly for a last delivery, and for a message that crashes its worker or blocks its key. It is needless after a defect. Such
+ *    a message waits only while others are failing, in the queue or lately in its key. The retry after a first lost delivery waits only in
+ *    an ordered queue with a delivery limit. A first loss beside other messages is free.
  * P4 A worker that has failed four new messages in a row gets the newest and a random one in turn. After an unusual run of 12 s it is
  *    *slowed*: it gets only probes, until one succeeds. A new worker inherits that state from its host, or else from the queue.
  * P5 A retry prefers a second worker, host and version, and avoids a version that fails far more often than the others. If it lands
@@ -89,19 +89,20 @@ struct retry_facts {
     bool has_other_work;      /* the queue has other messages that no key holds back */
     bool is_blocked;          /* its key is parked, or has an earlier message */
     bool is_last_attempt;     /* the one that is failing, or the next one */
-    uint64_t deliveries_left; /* under its delivery limit */
+    uint64_t deliveries_left; /* under its delivery limit, or its own max_retries */
 };
 
 struct judgement {
     enum excuse excuse;
-    bool spares_last; /* the failure is free if it would be fatal */
-    bool may_wait;    /* its retry may be suspended */
+    bool may_wait; /* its retry may be suspended */
 };
 
 static inline bool excuse_is_by_protection(enum excuse excuse) {
     return excuse == EXCUSE_OUTAGE || excuse == EXCUSE_WORKER;
 }
 
+/* True if too few messages are failing for a defect to be part of an outage (P3). */
+bool protection_is_lone(const struct protection *p, const struct retry_facts *m);
 /* Judges a failure by the evidence from before it. */
 struct judgement protection_judge(const struct protection *p, const struct retry_facts *m);
 /* Unless `is_active`, it only keeps the share of the failures. */

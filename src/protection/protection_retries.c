@@ -60,7 +60,7 @@ static bool is_waiting_harmful(const struct retry_facts *m) {
 
 /* How many messages must be failing, including this one, before it waits. */
 static uint64_t failing_needed(const struct retry_facts *m) {
-    if (is_waiting_harmful(m) || m->delivery->has_retry_route)
+    if (is_waiting_harmful(m) || m->delivery->is_defect)
         return SEVERAL_MESSAGES;
     return is_last_delivery(m) ? 2 : 0;
 }
@@ -87,6 +87,10 @@ static uint64_t count_failing(const struct protection *p, const struct retry_fac
     return MAX(m->retrying, failures_in_a_row(p, m)) + (m->first_failed_at == 0);
 }
 
+bool protection_is_lone(const struct protection *p, const struct retry_facts *m) {
+    return count_failing(p, m) < SEVERAL_MESSAGES;
+}
+
 int64_t protection_deadline(const struct retry_facts *m) {
     const int64_t start = m->first_failed_at != 0 ? m->first_failed_at : m->now;
     const int64_t life_ms = m->expires_at != 0 ? m->expires_at - start : TIME_NEVER;
@@ -110,10 +114,10 @@ struct judgement protection_judge(const struct protection *p, const struct retry
     const bool is_first = m->first_failed_at == 0, lacks_evidence = !queue_works(p, m);
     const bool is_alone_slowed =
         is_slowed(scope_find(&p->workers, d->worker)) && !is_slowed(&p->queue);
-    struct judgement v = {.spares_last = is_first && !d->has_failed};
+    struct judgement v = {0};
     if (has_free_failures(m) && lacks_evidence && may_wait(p, m))
         v.excuse = EXCUSE_OUTAGE;
-    else if (has_free_failures(m) &&
+    else if (has_free_failures(m) && !d->is_defect &&
              (is_alone_slowed || d->is_misplaced || (is_first_loss(d) && m->had_neighbors)))
         v.excuse = EXCUSE_WORKER;
     /* Others may have failed too by the time that a last delivery is due. */

@@ -1,6 +1,7 @@
 /* A dead letter of any broker. The first line holds the headers as a JSON object, and the rest is the value. */
 #include "model/dialect/attempt.h"
 #include "model/dialect/dialect.h"
+#include "model/dialect/failed_task.h"
 #include "model/dialect/republished.h"
 #include "model/dialect/task_limit.h"
 #include "model/dialect/text.h"
@@ -62,18 +63,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct json *headers = json_parse(text_before(input, "\n"), &error);
     struct buf table = {.max = SIZE_MAX};
     if (json_is(headers, JSON_OBJECT)) {
-        struct buf name = {.max = SIZE_MAX};
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
-        (void)celery_eta(text_before(input, "\n"));
-        (void)dramatiq_options_read(text_after(input, "\n"));
         (void)task_is_timer(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_kind_of(text_before(input, "\n"), text_after(input, "\n"));
         (void)celery_wrapped_expiry(input);
-        (void)celery_failure_is_final(text_before(input, "\n"), text_after(input, "\n"));
-        (void)task_name_in_headers(text_before(input, "\n"), &name);
-        (void)task_name_in_payload(text_before(input, "\n"), text_after(input, "\n"), &name);
-        buf_release(&name);
+        struct failed_task task =
+            failed_task_read(text_before(input, "\n"), text_after(input, "\n"), input);
+        buf_release(&task.name);
         (void)task_limit_is_set(TASK_ANY_LIMIT, text_before(input, "\n"), text_after(input, "\n"));
         try_republished(text_before(input, "\n"), text_after(input, "\n"));
     }

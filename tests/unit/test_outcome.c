@@ -2,18 +2,26 @@
 #include "check.h"
 #include "engine/delivery/outcome.h"
 
-static const struct effective_policy plain = {.returns_max = -1},
-                                     five = {.base.deliveries_max = 5, .returns_max = -1},
-                                     many = {.base.deliveries_max = 1000, .returns_max = -1},
-                                     cloud = {.returns_max = -1, .is_cloud_queue = true},
-                                     pubsub = {.base.max_retries = 5,
-                                               .returns_max = -1,
-                                               .retries_are_deliveries = true},
-                                     returns = {.returns_max = 2},
-                                     strict = {.returns_max = 2, .failures_are_returns = true};
+static const struct effective_policy
+    plain = {.returns_max = -1},
+    five = {.base.deliveries_max = 5, .returns_max = -1},
+    many = {.base.deliveries_max = 1000, .returns_max = -1},
+    cloud = {.returns_max = -1, .is_cloud_queue = true},
+    pubsub = {.base.max_retries = 5, .returns_max = -1, .retries_are_deliveries = true},
+    returns = {.returns_max = 2}, strict = {.returns_max = 2, .failures_are_returns = true},
+    once = {.base.deliveries_max = 1, .returns_max = -1},
+    protect = {.returns_max = -1, .protects = true, .counts_requeues = true},
+    protect_five = {.base.deliveries_max = 5,
+                    .returns_max = -1,
+                    .protects = true,
+                    .counts_requeues = true},
+    opted_out = {.returns_max = -1, .protects = true},
+    retrying = {
+        .returns_max = -1, .protects = true, .counts_requeues = true, .retries_rejected = true};
 static const struct rule dead = {.action = RULE_DEAD}, release = {.action = RULE_RELEASE},
                          pauses = {.action = RULE_PAUSE},
-                         patient = {.action = RULE_RETRY, .max_retries = 10};
+                         patient = {.action = RULE_RETRY, .max_retries = 10},
+                         single = {.action = RULE_RETRY, .max_retries = 1};
 
 /* The outcome, the earlier failures, max_retries and the deliveries so far. */
 #define AFTER(o, failures, max, n)                                                                 \
@@ -23,7 +31,10 @@ static const struct rule dead = {.action = RULE_DEAD}, release = {.action = RULE
 #define FREE(why, n) .excuse = EXCUSE_##why, .retry_count = (n)
 #define DEAD(why, n) .is_fatal = true, .reason = REASON_##why, .retry_count = (n)
 #define EXCUSED(why, n) .excuse = EXCUSE_##why, .retry_count = (n), .is_error = true
-#define FIRST .judgement.spares_last = true
+#define OWN .has_own_limit = true
+#define REQUEUE .is_requeue = true
+#define HOOK .asks_retry = true
+#define BEHIND .is_left_behind = true
 #define SUSPENDED .judgement.excuse = EXCUSE_OUTAGE
 #define POISON .is_worker_lost = true, .follows_poison = true
 #define OPEN .breaker = BREAKER_OPEN
@@ -54,9 +65,7 @@ static const struct {
     {&five, {AFTER(LEASE_EXPIRED, 0, 9, 1), POISON}, {RETRY(1)}},
     {&five, {AFTER(LEASE_EXPIRED, 1, 9, 2), .is_worker_lost = true}, {RETRY(2)}},
     {&five, {AFTER(LEASE_EXPIRED, 1, 9, 2), POISON}, {RETRY(2), .is_isolated = true}},
-    {&five,
-     {AFTER(CONSUMER_LOST, 0, 9, 2), POISON},
-     {REQUEUED, .is_isolated = true, .is_outage_sign = true}},
+    {&five, {AFTER(CONSUMER_LOST, 0, 9, 2), POISON}, {REQUEUED, .is_isolated = true}},
     {&many,
      {AFTER(LEASE_EXPIRED, 2, 3, 4), .is_isolated = true, .had_neighbors = true},
      {FREE(NEIGHBOR, 2), .is_isolated = true}},
@@ -105,9 +114,6 @@ static const struct {
      {AFTER(LEASE_EXPIRED, 2, 3, 3), OPEN, .is_isolated = true},
      {FREE(BREAKER, 2), .is_isolated = true, .is_exempt = true, .is_outage_sign = true}},
     /* The protection, which never adds a delivery to a limit */
-    {&plain, {AFTER(FAILED, 0, 3, 1), FIRST}, {RETRY(1)}},
-    {&plain, {AFTER(FAILED, 0, 1, 1), FIRST}, {EXCUSED(OUTAGE, 0)}},
-    {&five, {AFTER(FAILED, 0, 9, 5), FIRST}, {DEAD(DELIVERY_LIMIT, 1)}},
     {&five, {AFTER(FAILED, 2, 3, 4), SUSPENDED}, {EXCUSED(OUTAGE, 2)}},
     {&five, {AFTER(FAILED, 0, 9, 5), SUSPENDED}, {DEAD(DELIVERY_LIMIT, 1)}},
     {&pubsub, {AFTER(FAILED, 1, 5, 5), SUSPENDED}, {DEAD(MAX_RETRIES, 2)}},
@@ -118,23 +124,77 @@ static const struct {
      {EXCUSED(OUTAGE, 2), .is_isolated = true}},
     {&plain, {AFTER(PERMANENT, 0, 3, 1), SUSPENDED}, {DEAD(PERMANENT, 1)}},
     {&plain,
-     {AFTER(RETURNED, 0, 1, 5), .is_crash = true, .is_isolated = true, SUSPENDED},
+     {AFTER(RETURNED, 0, 3, 5), .is_crash = true, .is_isolated = true, SUSPENDED},
      {EXCUSED(OUTAGE, 0), .is_isolated = true}},
     {&returns,
      {AFTER(RETURNED, 0, 1, 3), .is_worker_lost = true, SUSPENDED},
      {DEAD(DELIVERY_LIMIT, 0)}},
-    {&plain, {AFTER(CONSUMER_LOST, 0, 1, 3), SUSPENDED}, {REQUEUED, .is_outage_sign = true}},
+    {&plain, {AFTER(CONSUMER_LOST, 0, 1, 3), SUSPENDED}, {REQUEUED}},
+    /* A rejection is final, unless the queue or a hook asks for a retry */
+    {&protect, {AFTER(REJECTED, 0, 3, 1), SUSPENDED, .rule = &release}, {DEAD(REJECTED, 1)}},
+    {&protect,
+     {AFTER(REJECTED, 0, 3, 1), OPEN, .matches_breaker = true},
+     {DEAD(REJECTED, 1), .is_outage_sign = true}},
+    {&protect, {AFTER(REJECTED, 0, 3, 1), HOOK}, {RETRY(1)}},
+    {&protect, {AFTER(REJECTED, 2, 3, 3), HOOK}, {DEAD(REJECTED, 3)}},
+    {&protect, {AFTER(REJECTED, 2, 3, 3), HOOK, SUSPENDED}, {EXCUSED(OUTAGE, 2)}},
+    {&protect, {AFTER(REJECTED, 0, 3, 1), HOOK, .is_marked_final = true}, {DEAD(REJECTED, 1)}},
+    {&protect, {AFTER(REJECTED, 0, 3, 1), HOOK, .keeps_order = true}, {DEAD(REJECTED, 1)}},
+    {&protect, {AFTER(REJECTED, 0, 3, 1), HOOK, .is_letter = true}, {DEAD(REJECTED, 1)}},
+    {&plain, {AFTER(REJECTED, 0, 3, 1), HOOK}, {DEAD(REJECTED, 1)}},
+    {&opted_out, {AFTER(REJECTED, 0, 3, 1), HOOK}, {DEAD(REJECTED, 1)}},
+    {&retrying, {AFTER(REJECTED, 0, 3, 1), .is_marked_final = true}, {RETRY(1)}},
+    {&retrying, {AFTER(REJECTED, 0, 3, 1), .has_successor = true}, {DEAD(REJECTED, 1)}},
+    {&protect, {AFTER(LEASE_EXPIRED, 0, 3, 1), .is_marked_final = true}, {DEAD(PERMANENT, 1)}},
+    {&retrying, {AFTER(LEASE_EXPIRED, 0, 3, 1), .is_marked_final = true}, {RETRY(1)}},
+    /* A requeue is a protected failure */
+    {&protect, {AFTER(RETURNED, 0, 3, 1), REQUEUE}, {RETRY(1)}},
+    {&protect, {AFTER(RETURNED, 2, 3, 3), REQUEUE, SUSPENDED}, {EXCUSED(OUTAGE, 2)}},
+    {&protect, {AFTER(RETURNED, 0, 3, 1), REQUEUE, .keeps_order = true}, {REQUEUED}},
+    {&opted_out, {AFTER(RETURNED, 0, 3, 1), REQUEUE}, {REQUEUED}},
+    {&protect,
+     {AFTER(RETURNED, 0, 3, 1), REQUEUE, .is_unsettled = true, .is_scheduled = true},
+     {FREE(PREFETCHED, 0), .is_exempt = true}},
+    /* A message's own limit and any limit of 1 are exact */
+    {&protect, {AFTER(FAILED, 0, 1, 1), SUSPENDED}, {DEAD(MAX_RETRIES, 1)}},
+    {&protect, {AFTER(FAILED, 0, 3, 1), SUSPENDED, .rule = &single}, {DEAD(MAX_RETRIES, 1)}},
+    {&protect, {AFTER(FAILED, 0, 3, 1), SUSPENDED, OWN}, {RETRY(1)}},
+    {&protect,
+     {AFTER(FAILED, 2, 3, 3), .judgement.excuse = EXCUSE_WORKER, OWN},
+     {DEAD(MAX_RETRIES, 3)}},
+    {&protect, {AFTER(FAILED, 2, 3, 3), .rule = &patient, OWN}, {DEAD(MAX_RETRIES, 3)}},
+    {&protect, {AFTER(FAILED, 0, 1, 1), .rule = &patient}, {RETRY(1)}},
+    {&protect, {AFTER(FAILED, 2, 3, 3), .rule = &release, OWN}, {FREE(RULE, 2)}},
+    {&cloud, {AFTER(FAILED, 249, 250, 250), OWN}, {DEAD(MAX_RETRIES, 250)}},
+    {&plain,
+     {AFTER(FAILED, 0, 1, 1), OPEN, .matches_breaker = true},
+     {DEAD(MAX_RETRIES, 1), .is_outage_sign = true}},
+    {&once,
+     {AFTER(LEASE_EXPIRED, 0, 3, 1), OPEN},
+     {DEAD(DELIVERY_LIMIT, 1), .is_outage_sign = true}},
+    {&plain, {AFTER(LEASE_EXPIRED, 0, 1, 1), .is_batched = true}, {DEAD(LEASE_EXPIRED, 1)}},
+    {&plain,
+     {AFTER(LEASE_EXPIRED, 2, 3, 3), OWN, .is_isolated = true, .had_suspects = true},
+     {DEAD(LEASE_EXPIRED, 3)}},
+    {&protect, {AFTER(CONSUMER_LOST, 0, 1, 1), .is_worker_lost = true}, {DEAD(MAX_RETRIES, 1)}},
+    {&protect, {AFTER(NEVER_ATTEMPTED, 0, 1, 1)}, {FREE(PREFETCHED, 0), .is_exempt = true}},
+    {&protect, {AFTER(RETURNED, 0, 1, 1), REQUEUE, .is_letter = true}, {REQUEUED}},
+    /* The rest of an ordered batch uses no attempt, but a delivery */
+    {&protect, {AFTER(LEASE_EXPIRED, 0, 3, 1), BEHIND}, {REQUEUED}},
+    {&protect, {AFTER(LEASE_EXPIRED, 0, 3, 2), BEHIND}, {REQUEUED, .is_isolated = true}},
+    {&protect_five, {AFTER(FAILED, 0, 9, 4), BEHIND}, {REQUEUED, .is_isolated = true}},
+    {&protect_five, {AFTER(FAILED, 0, 9, 5), BEHIND}, {DEAD(DELIVERY_LIMIT, 1)}},
+    {&protect, {AFTER(LEASE_EXPIRED, 0, 1, 1), BEHIND}, {DEAD(LEASE_EXPIRED, 1)}},
     /* Returns */
-    {&returns, {AFTER(RETURNED, 0, 1, 2)}, {REQUEUED, .is_outage_sign = true}},
+    {&returns, {AFTER(RETURNED, 0, 1, 2)}, {REQUEUED}},
     {&returns, {AFTER(RETURNED, 0, 1, 3)}, {DEAD(DELIVERY_LIMIT, 0)}},
+    {&returns, {AFTER(RETURNED, 0, 1, 3), OPEN}, {FREE(BREAKER, 0), .is_exempt = true}},
     {&returns,
-     {AFTER(RETURNED, 0, 1, 3), OPEN},
+     {AFTER(RETURNED, 0, 1, 3), .breaker = BREAKER_HALF_OPEN},
      {FREE(BREAKER, 0), .is_exempt = true, .is_outage_sign = true}},
     {&returns, {AFTER(NEVER_ATTEMPTED, 0, 1, 3)}, {FREE(PREFETCHED, 0), .is_exempt = true}},
-    {&returns, {AFTER(CONSUMER_LOST, 0, 1, 1)}, {REQUEUED, .is_outage_sign = true}},
-    {&returns,
-     {AFTER(CONSUMER_LOST, 0, 1, 2)},
-     {REQUEUED, .is_isolated = true, .is_outage_sign = true}},
+    {&returns, {AFTER(CONSUMER_LOST, 0, 1, 1)}, {REQUEUED}},
+    {&returns, {AFTER(CONSUMER_LOST, 0, 1, 2)}, {REQUEUED, .is_isolated = true}},
     {&returns, {AFTER(CONSUMER_LOST, 0, 1, 3)}, {DEAD(DELIVERY_LIMIT, 0)}},
 };
 
@@ -142,10 +202,10 @@ static void each_row_holds(void) {
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct decision d = outcome_decide(rows[i].policy, &rows[i].attempt),
                               *x = &rows[i].expected;
-        bool holds = d.is_fatal == x->is_fatal && d.excuse == x->excuse && d.reason == x->reason &&
-                     d.retry_count == x->retry_count && d.is_isolated == x->is_isolated &&
-                     d.is_exempt == x->is_exempt && d.is_error == x->is_error &&
-                     d.is_outage_sign == x->is_outage_sign;
+        bool holds = d.is_fatal == x->is_fatal && d.excuse == x->excuse &&
+                     (!d.is_fatal || d.reason == x->reason) && d.retry_count == x->retry_count &&
+                     d.is_isolated == x->is_isolated && d.is_exempt == x->is_exempt &&
+                     d.is_error == x->is_error && d.is_outage_sign == x->is_outage_sign;
         if (!holds)
             printf("# row %zu\n", i);
         CHECK(holds);

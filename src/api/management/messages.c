@@ -130,7 +130,6 @@ static enum err consume(struct management_call *m, struct get *g) {
     for (size_t i = 0; i < n; i++) {
         struct message_view message;
         items[i] = (struct settle){.action = g->mode == ACK ? SETTLE_SUCCEED : SETTLE_REJECT,
-                                   .is_final = true,
                                    .id = c->api->ids[i],
                                    .delay_ms = -1};
         if (engine_message(e, m->queue, items[i].id, &message) == OK)

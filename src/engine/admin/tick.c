@@ -100,7 +100,9 @@ static void fail_expired(struct engine *e, struct slot *s, int64_t now) {
     const unsigned holder = holder_flags(&e->st, s);
     const bool is_timeout = !(holder & HOLDER_HAS_DIED) && attempt_has_timed_out(e, s);
     struct failure f = {
-        .event = EVENT_LEASE_EXPIRED,
+        .outcome = OUTCOME_LEASE_EXPIRED,
+        .is_generic = true,
+        .may_be_untouched = true,
         .is_worker_lost = holder & HOLDER_IS_LOST,
         .delay_ms = -1,
         .error_class = span_str("lease_expired"),

@@ -2,10 +2,14 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
+#include "engine/delivery/controller.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/selection.h"
 #include "engine/delivery/suspension.h"
+#include "engine/inspect/masking.h"
 #include "engine/store/append.h"
+
+#include <string.h>
 
 enum { OPEN_MS_DEFAULT = 30000 }; /* for a `pause` rule */
 
@@ -40,6 +44,16 @@ static void change(struct engine *e, struct queue *q, int64_t now, enum breaker_
     }
     emit_queue(e, &r);
     circuit_changed(e, q);
+}
+
+struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
+                          uint8_t storage[static LIMIT_ERROR_CLASS]) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (error_class.n == 0 || (!queue_is_tracked(q) && q->rules == NULL))
+        return (struct span){0};
+    const struct failure_facts facts = {.error_class = error_class};
+    const struct span cause = span_cut_utf8(mask_cause(e, s, facts).error_class, LIMIT_ERROR_CLASS);
+    return cause.n > 0 ? span_of(memcpy(storage, cause.p, cause.n), cause.n) : cause;
 }
 
 bool circuit_sees(const struct queue *q, struct span error_class) {

@@ -19,3 +19,6 @@ void circuit_note_end(struct engine *e, struct queue *q, const struct delivery_e
 void circuit_open_by_rule(struct engine *e, const struct slot *s, const struct delivery_end *end);
 /* Call after writing a queue record that changes the breaker's state. */
 void circuit_changed(struct engine *e, struct queue *q);
+/* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
+struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
+                          uint8_t storage[static LIMIT_ERROR_CLASS]);

@@ -1,5 +1,6 @@
 #include "engine/delivery/controller.h"
 
+#include "engine/delivery/attempt_time.h"
 #include "engine/delivery/circuit.h"
 #include "engine/delivery/guard.h"
 #include "engine/delivery/pushback.h"
@@ -10,9 +11,9 @@
 #include "engine/store/read.h"
 #include "model/content/mask.h"
 #include "model/content/quotes.h"
-#include "model/dialect/attempt.h"
 #include "model/dialect/workflow.h"
 #include "model/policy/policy_extensions.h"
+#include "model/stacktrace/defect.h"
 
 #include <sys/param.h>
 
@@ -29,27 +30,26 @@ static uint32_t hash_key(const struct engine *e, struct span key) {
     return key.n > 0 ? key_of_hash(hash64(key, e->st.hash_seed), false) : 0;
 }
 
-static bool read_task_name(struct engine *e, const struct slot *s,
-                           const struct record_message *head, struct buf *out) {
-    if (task_name_in_headers(head->headers, out))
-        return true;
-    struct record_message m;
-    read_message_head(e, s, &e->keys, &m);
-    return task_name_in_payload(m.headers, m.payload, out);
+/* Gives the event the message's key or, under `protect`, the name of its task. */
+static void set_key(const struct engine *e, const struct slot *s, struct span key,
+                    struct span task_name, struct delivery_end *end) {
+    const bool is_task =
+        key.n == 0 && task_name.n > 0 && queue_at(&e->st, s->queue)->effective.protects;
+    scope_text_set(&end->key, is_task ? task_name : key);
+    end->delivery->key =
+        is_task ? key_of_hash(hash64(task_name, e->st.hash_seed), true) : hash_key(e, key);
 }
 
-/* Gives the event the message's key or, under `protect`, the name of its task. It invalidates `head`. */
-static void set_key(struct engine *e, const struct slot *s, const struct record_message *head,
-                    struct delivery_end *end) {
-    scope_text_set(&end->key, head->key);
-    end->delivery->key = hash_key(e, head->key);
-    if (head->key.n > 0 || !queue_at(&e->st, s->queue)->effective.protects)
-        return;
+/* The same for a message whose task is not known yet. The payload is read only if the headers have no name. */
+static void read_key(struct engine *e, const struct slot *s, struct delivery_end *end) {
+    struct record_message m = read_head(e, s);
     struct buf name = {.max = SIZE_MAX};
-    if (read_task_name(e, s, head, &name)) {
-        scope_text_set(&end->key, buf_span(&name));
-        end->delivery->key = key_of_hash(hash64(buf_span(&name), e->st.hash_seed), true);
+    if (m.key.n == 0 && queue_at(&e->st, s->queue)->effective.protects &&
+        !task_name_in_headers(m.headers, &name)) {
+        read_message_head(e, s, &e->keys, &m);
+        (void)task_name_in_payload(m.headers, m.payload, &name);
     }
+    set_key(e, s, m.key, buf_span(&name), end);
     buf_release(&name);
 }
 
@@ -110,25 +110,19 @@ struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int6
     if (s->is_resent || x->retry_count > 0 || (x->first_failed_at && !x->letter))
         end.repeated_since = MAX(x->first_failed_at, 1);
     end.delivery = delivery_need(&e->st, s);
+    if (!end.delivery->is_known &&
+        s->state == STATE_PROCESSING) /* it may have been extended since */
+        end.delivery->claimed_at = now - attempt_elapsed_ms(e, s, now);
     end.is_ordered = result == DELIVERY_FAILED && !s->is_resent && slot_is_ordered(&e->st, s);
     /* A name is read now and not at the claim, because a worker may prefetch many tasks before the first one fails. */
     if (watches_tasks(q, now) && result == DELIVERY_SUCCEEDED && end.delivery->key == 0 &&
-        message_prefetch(e, s, PREFETCH_RECORD)) {
-        const struct record_message head = read_head(e, s);
-        set_key(e, s, &head, &end);
-    }
+        message_prefetch(e, s, PREFETCH_RECORD))
+        read_key(e, s, &end);
     return end;
 }
 
-static bool is_retry_copy(const struct record_message *m) {
-    const struct message_new copy = {.headers = m->headers, .payload = span_str("")};
-    if (!attempt_may_be_retry(&copy))
-        return false;
-    const struct attempt_marks marks = attempt_marks_read(&copy);
-    return marks.retries > 0 || marks.has_retry_stamp;
-}
-
 struct judgement controller_judge(struct engine *e, const struct slot *s,
+                                  const struct failed_task *task, const struct record_event *error,
                                   struct delivery_end *end) {
     struct queue *q = queue_at(&e->st, s->queue);
     struct tracked_delivery *d = end->delivery;
@@ -136,15 +130,17 @@ struct judgement controller_judge(struct engine *e, const struct slot *s,
                               (q->effective.protects || end->is_for_breaker);
     if (!end->is_for_protection)
         return (struct judgement){0};
-    const struct record_message m = read_head(e, s);
-    end->is_retry_copy = !d->has_failed && is_retry_copy(&m);
-    set_key(e, s, &m, end);
+    end->is_retry_copy = !d->has_failed && task->is_retry_copy;
+    set_key(e, s, read_head(e, s).key, buf_span(&task->name), end);
     d->is_lost = end->is_lost;
-    d->has_retry_route = end->has_retry_route;
+    d->is_defect = false;
     if (!queue_protects_now(q, end->now))
         return (struct judgement){0};
     struct retry_facts facts = retry_facts_of(e, s, d, end->now);
     facts.had_neighbors = end->had_neighbors;
+    /* Parsing each trace would slow a storm of failures. */
+    d->is_defect = protection_is_lone(protection_of(q), &facts) &&
+                   error_is_defect(error->error_class, error->detail);
     return protection_judge(protection_of(q), &facts);
 }
 
@@ -175,8 +171,7 @@ void controller_note_stored(struct engine *e, const struct slot *s, int64_t now)
         delivery_end_of(e, s, MAX(now, (int64_t)s->updated_at), DELIVERY_FAILED);
     if (!end.delivery || end.delivery->is_known || end.delivery->key != 0)
         return;
-    const struct record_message head = read_head(e, s);
-    set_key(e, s, &head, &end);
+    read_key(e, s, &end);
     protection_note_stored(protection_of(queue_at(&e->st, s->queue)), &end);
 }
 

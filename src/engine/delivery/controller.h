@@ -4,6 +4,7 @@
 #pragma once
 
 #include "engine/store/context.h"
+#include "model/dialect/failed_task.h"
 #include "protection/protection.h"
 
 static inline bool queue_is_tracked(const struct queue *q) {
@@ -23,7 +24,9 @@ struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int6
                                     enum delivery_result result);
 /* Completes the event of a failure, and returns the protection's judgement. The caller sets `is_for_protection` unless the consumer or a
  * rule has stated the failure's meaning. */
-struct judgement controller_judge(struct engine *e, const struct slot *s, struct delivery_end *end);
+struct judgement controller_judge(struct engine *e, const struct slot *s,
+                                  const struct failed_task *task, const struct record_event *error,
+                                  struct delivery_end *end);
 /* Call once for each delivery, after its outcome is recorded. */
 void controller_note_end(struct engine *e, struct queue *q, const struct delivery_end *end);
 /* Call for each message that had failed before the server started. */

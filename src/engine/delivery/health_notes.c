@@ -69,7 +69,7 @@ void health_note_delivery(struct engine *e, const struct slot *s, bool may_be_wr
 /* For a queue that does not match retries with their originals (inspect/republish.h): a Celery task that arrives as a retry is a
  * failure, and the next acknowledgement is no success. */
 static void note_celery_retry(struct queue *q, int64_t now, const struct record_message *m) {
-    if (m->headers.n == 0 || q->count[STATE_PROCESSING] == 0 || q->effective.retries_rejected)
+    if (m->headers.n == 0 || q->count[STATE_PROCESSING] == 0 || q->effective.counts_requeues)
         return;
     const struct health_failure f = {.number = celery_retries(m->headers), .is_free = true};
     if (f.number == 0 || task_is_timer(m->headers, m->payload))

@@ -3,6 +3,8 @@
 #include "base/limits.h"
 #include "model/policy/inherited_attempts.h"
 
+#include <sys/param.h>
+
 #define RETRIES_UNLIMITED UINT32_MAX
 #define RETRY_COUNT_SATURATED (LIMIT_POLICY_RETRIES - 2)
 #define CRASH_DELIVERIES_MAX 5 /* in a queue without a delivery limit */
@@ -13,6 +15,8 @@
 static uint32_t retry_limit(const struct effective_policy *p, const struct attempt *a) {
     const bool is_of_rule = a->rule && a->rule->max_retries;
     const uint32_t max = is_of_rule ? a->rule->max_retries : a->max_retries;
+    if (a->has_own_limit)
+        return MIN(max, a->max_retries);
     if (a->is_requeue && !is_of_rule && max == p->base.max_retries && requeues_are_unlimited(p))
         return RETRIES_UNLIMITED;
     const uint64_t deliveries_max = effective_delivery_limit(p, false);
@@ -23,6 +27,11 @@ static uint32_t retry_limit(const struct effective_policy *p, const struct attem
 
 static bool has_delivery_limit(const struct effective_policy *p, bool is_return) {
     return effective_delivery_limit(p, is_return) != UNLIMITED;
+}
+
+static bool has_exact_limit(const struct effective_policy *p, const struct attempt *a) {
+    return a->has_own_limit || retry_limit(p, a) == 1 ||
+           effective_delivery_limit(p, outcome_is_return(a->outcome)) == 1;
 }
 
 static bool is_last_delivery(const struct effective_policy *p, uint32_t deliveries,
@@ -61,20 +70,16 @@ static const struct {
     [EXCUSE_WORKER] = {.delivery = COUNTS, .is_error = true},
 };
 
-static bool is_returned(const struct attempt *a) {
-    return a->outcome == OUTCOME_RETURNED || a->outcome == OUTCOME_CONSUMER_LOST ||
-           a->outcome == OUTCOME_NEVER_ATTEMPTED;
-}
-
 static struct decision free_retry(const struct effective_policy *p, const struct attempt *a,
                                   enum excuse excuse) {
     return (struct decision){.excuse = excuse,
                              .retry_count = a->retry_count,
                              .is_isolated = a->is_isolated && !excuses[excuse].ends_isolation,
                              .is_error = excuses[excuse].is_error,
-                             .is_exempt = excuses[excuse].delivery == EXEMPT_WITHOUT_LIMIT
-                                              ? !has_delivery_limit(p, is_returned(a))
-                                              : excuses[excuse].delivery == EXEMPT};
+                             .is_exempt =
+                                 excuses[excuse].delivery == EXEMPT_WITHOUT_LIMIT
+                                     ? !has_delivery_limit(p, outcome_is_return(a->outcome))
+                                     : excuses[excuse].delivery == EXEMPT};
 }
 
 /* Healthy messages may run beside an isolated one, and any of them may be poison that is not yet suspected. The limit lets poison
@@ -96,11 +101,12 @@ static struct decision apply_limits(const struct effective_policy *p, const stru
     if (limit == RETRIES_UNLIMITED && count > RETRY_COUNT_SATURATED)
         count = RETRY_COUNT_SATURATED;
     const bool is_last = is_last_delivery(p, a->deliveries, false);
-    if (count >= limit && !is_last && is_spared(a, free_deliveries(p, a)))
+    const bool is_exact = has_exact_limit(p, a);
+    if (count >= limit && !is_last && !is_exact && is_spared(a, free_deliveries(p, a)))
         return free_retry(p, a, EXCUSE_NEIGHBOR);
     bool is_expiry = a->outcome == OUTCOME_LEASE_EXPIRED;
     /* Another message of the batch may have hung the consumer. */
-    bool may_be_innocent = is_expiry && a->is_batched;
+    bool may_be_innocent = is_expiry && a->is_batched && !is_exact;
     const bool is_at_max_retries =
         p->retries_are_deliveries && a->deliveries >= p->base.max_retries;
     if (is_at_max_retries || (count >= limit && !may_be_innocent))
@@ -115,19 +121,18 @@ static struct decision apply_limits(const struct effective_policy *p, const stru
     return d;
 }
 
-/* Replaces a decision that would use an attempt without enough evidence. `is_last`: it ends the message for good. */
+/* Replaces a decision that would use an attempt without enough evidence. */
 static struct decision apply_judgement(const struct effective_policy *p, const struct attempt *a,
-                                       struct decision d, bool is_last) {
-    const bool spares = a->judgement.spares_last && is_last;
-    const enum excuse excuse =
-        a->judgement.excuse == EXCUSE_NONE && spares ? EXCUSE_OUTAGE : a->judgement.excuse;
+                                       struct decision d) {
+    const enum excuse excuse = a->judgement.excuse;
     if (excuse == EXCUSE_NONE || (d.excuse != EXCUSE_NONE && d.excuse != EXCUSE_BATCH) ||
-        is_last_delivery(p, a->deliveries, is_returned(a)))
+        has_exact_limit(p, a) || is_last_delivery(p, a->deliveries, outcome_is_return(a->outcome)))
         return d;
     struct decision retry = free_retry(p, a, excuse);
     const bool may_be_poison = a->outcome != OUTCOME_FAILED || a->is_worker_lost || a->is_timeout;
     retry.is_isolated =
-        may_be_poison && (a->is_isolated || nears_delivery_limit(p, a, is_returned(a)));
+        may_be_poison &&
+        (a->is_isolated || nears_delivery_limit(p, a, outcome_is_return(a->outcome)));
     retry.is_outage_sign = d.is_outage_sign;
     return retry;
 }
@@ -149,23 +154,40 @@ static struct decision decide_failure(const struct effective_policy *p, const st
     bool is_sign = action == RULE_PAUSE ||
                    (a->matches_breaker && a->outcome != OUTCOME_PUSHED_BACK) ||
                    (is_outage && a->outcome == OUTCOME_LEASE_EXPIRED);
-    /* The application has its own delays and limit, which retries in the queue would multiply. */
-    const bool takes_route = a->has_retry_route && !a->rule;
-    struct decision d = action == RULE_PAUSE || (is_outage && is_sign) ? free_retry(p, a, stated)
-                        : takes_route ? dead_letter(REASON_REJECTED, a->retry_count + 1U)
-                                      : apply_limits(p, a);
+    const bool is_free = action == RULE_PAUSE || (is_outage && is_sign && !has_exact_limit(p, a));
+    struct decision d = is_free ? free_retry(p, a, stated) : apply_limits(p, a);
     d.is_outage_sign = is_sign;
-    return apply_judgement(p, a, d, d.is_fatal && !takes_route);
+    return apply_judgement(p, a, d);
+}
+
+static bool is_retried_by_rule(const struct attempt *a) {
+    return a->rule == NULL || a->rule->action == RULE_RETRY;
+}
+
+static struct decision decide_rejection(const struct attempt *a) {
+    struct decision d = dead_letter(REASON_REJECTED, a->retry_count + 1U);
+    d.is_outage_sign = a->matches_breaker && is_retried_by_rule(a);
+    return d;
+}
+
+/* It may have been run after all, so it is isolated when a failure would be. */
+static struct decision decide_untouched(const struct effective_policy *p, const struct attempt *a) {
+    struct decision d =
+        free_retry(p, a, a->breaker != BREAKER_CLOSED ? EXCUSE_BREAKER : EXCUSE_NONE);
+    d.is_isolated = d.excuse == EXCUSE_NONE &&
+                    (a->deliveries + 1 >= retry_limit(p, a) || nears_delivery_limit(p, a, false));
+    return d;
 }
 
 static struct decision decide_return(const struct effective_policy *p, const struct attempt *a) {
     const bool has_limit = has_delivery_limit(p, true);
+    const bool is_outage = a->breaker != BREAKER_CLOSED && effective_delivery_limit(p, true) != 1;
     const enum excuse excuse = a->outcome == OUTCOME_NEVER_ATTEMPTED ? EXCUSE_PREFETCHED
-                               : a->breaker != BREAKER_CLOSED        ? EXCUSE_BREAKER
+                               : is_outage                           ? EXCUSE_BREAKER
                                : !has_limit && is_spared(a, a->exempt_deliveries) ? EXCUSE_NEIGHBOR
                                                                                   : EXCUSE_NONE;
     struct decision d = free_retry(p, a, excuse);
-    d.is_outage_sign = excuse != EXCUSE_PREFETCHED;
+    d.is_outage_sign = excuse != EXCUSE_PREFETCHED && a->breaker == BREAKER_HALF_OPEN;
     if (excuse != EXCUSE_NONE)
         return d;
     if (a->is_crash && !has_limit) {
@@ -183,36 +205,92 @@ static struct decision decide_return(const struct effective_policy *p, const str
     return d;
 }
 
-bool outcome_needs_judgement(const struct attempt *a) {
-    const bool is_retried = a->rule == NULL || a->rule->action == RULE_RETRY;
-    if (a->outcome == OUTCOME_FAILED || a->outcome == OUTCOME_LEASE_EXPIRED)
-        return is_retried;
-    return a->outcome == OUTCOME_CONSUMER_LOST ||
-           (a->outcome == OUTCOME_RETURNED && a->is_worker_lost);
+/* -- what an outcome counts as ----------------------------------------------------------------- */
+
+/* `protect` alone takes no message out of a promised order, unless its limit is exact, and does not act on the letters of a DLQ. */
+static bool counts_refusals(const struct effective_policy *p, const struct attempt *a,
+                            bool is_exact) {
+    return p->retries_rejected ||
+           (p->counts_requeues && !a->is_letter && (is_exact || !a->keeps_order));
 }
 
-struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a) {
+static enum outcome return_counts_as(const struct effective_policy *p, const struct attempt *a,
+                                     bool is_exact) {
+    const bool counts = counts_refusals(p, a, is_exact);
+    /* A worker holds a scheduled task through every acknowledgement timeout, which would use up its attempts before it is due. */
+    if (a->is_scheduled && (a->is_crash || (a->is_unsettled && counts)))
+        return OUTCOME_NEVER_ATTEMPTED;
+    return counts && !a->has_successor && (a->is_requeue || is_exact) ? OUTCOME_FAILED : a->outcome;
+}
+
+enum outcome outcome_counts_as(const struct effective_policy *p, const struct attempt *a) {
+    const bool is_exact = a->has_own_limit || (a->max_retries == 1 && !requeues_are_unlimited(p));
     switch (a->outcome) {
-    case OUTCOME_FAILED:
-    case OUTCOME_PUSHED_BACK:
-    case OUTCOME_LEASE_EXPIRED:
-    case OUTCOME_PERMANENT:
-        return decide_failure(p, a);
-    case OUTCOME_REJECTED:
-        return dead_letter(REASON_REJECTED, a->retry_count + 1U);
+    case OUTCOME_REJECTED: {
+        const bool is_asked = a->asks_retry && !a->is_marked_final && counts_refusals(p, a, false);
+        /* Symfony rejects a message after republishing it, so a retry would duplicate it. */
+        return (p->retries_rejected || is_asked) && !a->has_successor ? OUTCOME_FAILED
+                                                                      : OUTCOME_REJECTED;
+    }
     case OUTCOME_RETURNED:
     case OUTCOME_CONSUMER_LOST:
+        return return_counts_as(p, a, is_exact);
+    case OUTCOME_FAILED:
+    case OUTCOME_LEASE_EXPIRED:
+        if (p->protects && a->is_marked_final && !p->retries_rejected)
+            return OUTCOME_PERMANENT;
+        if (p->protects && a->is_left_behind && !a->is_isolated && !is_exact &&
+            !is_last_delivery(p, a->deliveries, false))
+            return OUTCOME_UNTOUCHED;
+        break;
+    case OUTCOME_PUSHED_BACK:
+    case OUTCOME_PERMANENT:
     case OUTCOME_NEVER_ATTEMPTED:
+    case OUTCOME_UNTOUCHED:
         break;
     }
+    return a->outcome;
+}
+
+/* -- the decision ------------------------------------------------------------------------------ */
+
+/* A plain rejection is no evidence, so that a retry loop through a dead-letter exchange keeps its pace. */
+bool outcome_needs_judgement(const struct effective_policy *p, const struct attempt *a) {
+    const enum outcome outcome = outcome_counts_as(p, a);
+    if (outcome == OUTCOME_REJECTED)
+        return p->counts_requeues && (a->is_marked_final || a->has_successor) &&
+               is_retried_by_rule(a);
+    if (outcome == OUTCOME_FAILED || outcome == OUTCOME_LEASE_EXPIRED)
+        return is_retried_by_rule(a);
+    return outcome == OUTCOME_CONSUMER_LOST || (outcome == OUTCOME_RETURNED && a->is_worker_lost);
+}
+
+static struct decision decide(const struct effective_policy *p, const struct attempt *a) {
+    if (a->outcome == OUTCOME_REJECTED)
+        return decide_rejection(a);
+    if (a->outcome == OUTCOME_UNTOUCHED)
+        return decide_untouched(p, a);
+    if (!outcome_is_return(a->outcome))
+        return decide_failure(p, a);
     const struct decision d = decide_return(p, a);
     /* Otherwise nothing counts the return, or a delivery limit does, which is exact. */
     const bool is_at_crash_limit = a->is_crash && !has_delivery_limit(p, true) && d.is_fatal;
-    return is_at_crash_limit ? apply_judgement(p, a, d, true) : d;
+    return is_at_crash_limit ? apply_judgement(p, a, d) : d;
+}
+
+struct decision outcome_decide(const struct effective_policy *p, const struct attempt *told) {
+    struct attempt a = *told;
+    a.outcome = outcome_counts_as(p, told);
+    struct decision d = decide(p, &a);
+    if (a.outcome == OUTCOME_FAILED && told->outcome != OUTCOME_FAILED && !a.is_worker_lost)
+        d.reason = REASON_REJECTED;
+    else if (!d.is_fatal)
+        d.reason = outcome_final_reason(p, &a);
+    return d;
 }
 
 enum reason outcome_final_reason(const struct effective_policy *p, const struct attempt *a) {
-    if (is_returned(a))
+    if (outcome_is_return(a->outcome))
         return REASON_DELIVERY_LIMIT;
     const uint32_t limit = retry_limit(p, a), count = a->retry_count + 1U;
     if (limit == RETRIES_UNLIMITED

@@ -106,7 +106,7 @@ static enum prefetch_parts parts_to_settle(const struct engine *e, const struct 
     /* engine_late_success reads a message that has died or moved. */
     if (s->state != STATE_PROCESSING || slot_extra(&e->st, s)->reason != REASON_NONE)
         return PREFETCH_VIEW;
-    if (q->effective.retries_rejected && (s->has_successor || slot_extra(&e->st, s)->error))
+    if (q->effective.counts_requeues && (s->has_successor || slot_extra(&e->st, s)->error))
         return PREFETCH_VIEW;
     if (slot_job_part(e, s) == JOB_PART_OPEN) /* inspect/late_failure.h */
         return s->was_extended ? PREFETCH_VIEW : PREFETCH_RECORD;

@@ -116,7 +116,8 @@ static bool is_due_as_probe(const struct engine_state *st, const struct recovery
     const struct extra *x = slot_extra(st, s);
     const struct tracked_delivery *d = delivery_find(st, s);
     if (!x->is_retry || x->is_deferred || (d != NULL && d->has_own_wait) ||
-        x->first_failed_at < r->succeeded_at || x->next_at <= now + SHORT_WAIT_MS)
+        s->has_own_max_retries || x->first_failed_at < r->succeeded_at ||
+        x->next_at <= now + SHORT_WAIT_MS)
         return false;
     const int64_t failed_at = MAX(r->last_failure_at, (int64_t)s->updated_at);
     return now - failed_at >= MAX(SHORT_WAIT_MS, (now - x->first_failed_at) / PROBE_WAIT_DIVISOR);

@@ -225,7 +225,7 @@ static enum reason guess_reason(const struct engine *e, const struct slot *s,
     if ((failure->next_at == 0 || q->effective.requeue_delay.kinds != 0) && x->retry_count == 0)
         return REASON_DELIVERY_LIMIT;
     const bool is_expiry = failure->event == EVENT_LEASE_EXPIRED;
-    if (!is_expiry && q->effective.retries_rejected && queue_is_declared(q))
+    if (!is_expiry && q->effective.counts_requeues && queue_is_declared(q))
         return REASON_REJECTED;
     struct rule rule;
     const struct attempt next = {

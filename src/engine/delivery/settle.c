@@ -7,9 +7,9 @@
 #include "engine/delivery/dead_letters/letter_leases.h"
 #include "engine/delivery/failure.h"
 #include "engine/delivery/guard.h"
+#include "engine/delivery/handled_failure.h"
 #include "engine/delivery/health_notes.h"
 #include "engine/delivery/length.h"
-#include "engine/delivery/rejection.h"
 #include "engine/delivery/retrying.h"
 #include "engine/delivery/rewind.h"
 #include "engine/inspect/republish.h"
@@ -19,7 +19,6 @@
 #include "engine/store/results.h"
 #include "engine/store/transition.h"
 #include "model/metadata/metadata.h"
-#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -67,7 +66,7 @@ static void succeed(struct engine *e, struct slot *s, int64_t now, const struct 
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
         attempt_note_success(e, s, now);
     end_note(q, true, s->deliveries);
-    const bool has_failed = q->effective.retries_rejected && note_handled_failure(e, s, now);
+    const bool has_failed = q->effective.counts_requeues && note_handled_failure(e, s, now);
     health_note_ack(e, s, now, has_failed);
     const bool is_noted = !has_failed && queue_is_tracked(q);
     struct delivery_end end;
@@ -161,33 +160,6 @@ bool renew_ended_lease(struct engine *e, struct slot *s, int64_t now) {
     return true;
 }
 
-static void fail(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
-    struct failure f = {
-        .event = EVENT_FAILED,
-        .permanent = item->permanent,
-        .is_worker_lost = item->is_generic && span_equal_str(item->error_class, "connection_lost"),
-        .is_generic =
-            item->is_generic ||
-            item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,
-        .delay_ms = item->is_delay_minimum ? -1 : item->delay_ms,
-        .delay_min_ms = item->is_delay_minimum ? item->delay_ms : 0,
-        .pushback = item->pushback,
-        .error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS),
-        .error = span_cut_utf8(item->error, LIMIT_ERROR),
-        .detail = trace_fit(item->detail, LIMIT_DETAIL, &e->detail),
-        .fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT),
-    };
-    if (f.error.n == 0)
-        f.error = span_str("unknown error");
-    fail_message(e, s, now, &f);
-}
-
-/* A delayed retry has its own wait and limit, which replace the backoff and max_retries. */
-static void requeue_failed(struct engine *e, struct slot *s, int64_t now, struct settle item) {
-    item.action = SETTLE_RETURN;
-    settle_rejection(e, s, now, &item);
-}
-
 /* After a rewind, a late report would skip a message that has to be delivered again. */
 static bool accepts_late(const struct engine *e, const struct queue *q, const struct slot *s,
                          const struct settle *item) {
@@ -256,22 +228,16 @@ static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
     case SETTLE_SUCCEED:
         succeed_in_order(e, s, now, item);
         return;
-    case SETTLE_FAIL:
-        if (requeue_delay_applies(&queue_at(&e->st, s->queue)->effective.requeue_delay,
-                                  item->requeue))
-            requeue_failed(e, s, now, *item);
-        else
-            fail(e, s, now, item);
-        break;
     case SETTLE_RELEASE:
         release_message(e, s, now, item->delay_ms, is_unstarted(item));
         break;
     case SETTLE_EXTEND:
         extend(e, s, now, item);
         return;
+    case SETTLE_FAIL:
     case SETTLE_RETURN:
     case SETTLE_REJECT:
-        settle_rejection(e, s, now, item);
+        fail_by_settlement(e, s, now, item);
         break;
     case SETTLE_DEFER:
         defer(e, s, now);

@@ -42,6 +42,10 @@ struct retry_facts retry_facts_of(const struct engine *e, const struct slot *s,
     const struct queue *q = queue_at(st, s->queue);
     const struct extra *x = slot_extra(st, s);
     const uint64_t unfinished = q->count[STATE_PENDING] + q->count[STATE_PROCESSING];
+    /* A message's own limit is as exact as a delivery limit. */
+    const uint64_t used = x->retry_count + (uint64_t)(s->state == STATE_PROCESSING);
+    const uint64_t own_left =
+        s->has_own_max_retries ? MAX((uint64_t)s->max_retries, used) - used : UNLIMITED;
     return (struct retry_facts){.policy = &q->effective,
                                 .delivery = d,
                                 .now = now,
@@ -56,7 +60,8 @@ struct retry_facts retry_facts_of(const struct engine *e, const struct slot *s,
                                 .has_other_work = unfinished > q->held + 1,
                                 .is_blocked = line_would_hold(st, s),
                                 .is_last_attempt = x->retry_count + 1U >= s->max_retries,
-                                .deliveries_left = deliveries_left(st, s, d->is_lost)};
+                                .deliveries_left =
+                                    MIN(deliveries_left(st, s, d->is_lost), own_left)};
 }
 
 static void make_ready(struct engine_state *st, uint32_t i) {

@@ -29,7 +29,7 @@ void republish_note_claim(struct engine *e, struct slot *s, const void *connecti
             l->has_failed = false;
         }
     }
-    x->has_had_retry_rejected |= q->effective.retries_rejected;
+    x->has_had_retry_rejected |= q->effective.counts_requeues;
 }
 
 bool republish_is_possible(const struct engine *e, const struct queue *to,

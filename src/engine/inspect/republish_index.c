@@ -55,7 +55,7 @@ void republish_index_release(struct republish_index *x) {
 
 bool republish_matters(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    return slot_is_followed(&e->st, s) || q->effective.retries_rejected ||
+    return slot_is_followed(&e->st, s) || q->effective.counts_requeues ||
            (e->st.schedule_count > 0 && message_is_scheduled_run(e, s->id)) ||
            (q->effective.base.order == ORDER_PARK && slot_line_place(&e->st, s)) ||
            (q->extensions && policy_extension(q->extensions, "mask"));

@@ -181,8 +181,8 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
     if (err == OK)
         err = transfer(e, q, &v, now, &why);
     if (err != OK)
-        return_message(e, slot_at(&e->st, slot_find(&e->st, id)), now,
-                       &(struct settle){.action = SETTLE_RETURN, .tried = WAS_BUFFERED});
+        fail_by_settlement(e, slot_at(&e->st, slot_find(&e->st, id)), now,
+                           &(struct settle){.action = SETTLE_RETURN, .tried = WAS_BUFFERED});
     else if (why.text)
         refuse(e, q, id, now, why);
     return err;

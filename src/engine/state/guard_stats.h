@@ -56,6 +56,8 @@ struct guard {
     int64_t poison_at; /* when a message was last lost with its worker twice in a row; 0 = never */
     /* A message was retried after a rejection without requeue, since the start. */
     bool has_retried_rejection;
+    /* The last rejection of a Dramatiq message with a reported error neither asked for a retry nor was marked as final. */
+    bool has_old_dramatiq_hook;
     struct sliding_window claims; /* for the retry budget */
     uint64_t durations[32];       /* of attempts: 2^n milliseconds, since the start */
     int64_t usual_attempt_ms;     /* see struct longest_attempt */

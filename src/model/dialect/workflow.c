@@ -173,11 +173,13 @@ struct dramatiq_options dramatiq_options_read(struct span payload) {
         memmem(payload.p, MIN(payload.n, PREFIX_BYTES), name, sizeof name - 1) == NULL)
         return (struct dramatiq_options){0};
     struct json *body = json_parse_container(payload);
-    const struct json *options = json_get(body, "actor_name") ? json_get(body, "options") : NULL;
+    const bool is_task = json_get(body, "actor_name") != NULL;
+    const struct json *options = is_task ? json_get(body, "options") : NULL;
     const int64_t retries = member_integer(options, "retries", 0),
                   eta = member_integer(options, "eta", 0);
     json_free(body);
     return (struct dramatiq_options){
+        .is_task = is_task,
         .retries = retries > 0 && retries <= UINT16_MAX ? (uint32_t)retries : 0,
         .eta = MAX(eta, 0)};
 }
@@ -225,47 +227,4 @@ enum celery_kind celery_kind_of(struct span headers, struct span payload) {
     const enum celery_kind kind = kind_of(&t);
     task_release(&t);
     return kind;
-}
-
-/* Finds the key "errbacks" with a list as its value, in pickle protocols 2 to 5. The protocols differ in how they write the key's
- * length before it, and in the opcode that memoizes it. */
-static bool pickle_has_errbacks(struct span body) {
-    enum { PROTO = 0x80, MEMOIZE = 0x94, BINPUT = 'q', LONG_BINPUT = 'r', EMPTY_LIST = ']' };
-    static const char key[] = "errbacks";
-    if (body.p == NULL || body.n == 0 || body.p[0] != PROTO)
-        return false;
-    for (struct span rest = text_after(body, key); rest.n > 0; rest = text_after(rest, key)) {
-        const uint8_t before = *(rest.p - sizeof key), opcode = rest.p[0];
-        const size_t memo_bytes = opcode == MEMOIZE       ? 1
-                                  : opcode == BINPUT      ? 2
-                                  : opcode == LONG_BINPUT ? 5
-                                                          : SIZE_MAX;
-        if ((before == 0 || before == strlen(key)) && memo_bytes < rest.n &&
-            rest.p[memo_bytes] == EMPTY_LIST)
-            return true;
-    }
-    return false;
-}
-
-/* Celery copies the error callbacks of a chain to each of its tasks. */
-static bool has_errbacks(const struct task *t) {
-    if (t->body == NULL)
-        return pickle_has_errbacks(content_last(&t->content)->text);
-    const struct json *links = member_text(t->headers, "task").n > 0 ? links_of(t->body)
-                               : protocol_1_name(t->body).n > 0      ? t->body
-                                                                     : NULL;
-    return json_count(json_get(links, "errbacks")) > 0;
-}
-
-bool celery_failure_is_final(struct span headers, struct span payload) {
-    struct task t;
-    task_init(&t, headers, payload);
-    const bool is_final = kind_of(&t) == CELERY_CHORD_MEMBER || has_errbacks(&t);
-    task_release(&t);
-    return is_final;
-}
-
-/* The same text is in clients/python/nixie/_final_note.py. */
-bool trace_is_marked_final(struct span trace) {
-    return span_ends_with(trace, "\nThe task has declared this failure final.\n");
 }

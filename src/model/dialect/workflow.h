@@ -26,8 +26,9 @@ bool celery_is_task(struct span headers, struct span payload);
 /* True if the payload itself, without a wrapper, is a job of Laravel. */
 bool laravel_is_job(struct span payload);
 
-/* Dramatiq keeps these in the payload. Both are 0 for other messages. */
+/* Dramatiq keeps these in the payload. All are 0 for other messages. */
 struct dramatiq_options {
+    bool is_task;
     uint32_t retries;
     int64_t eta; /* a worker holds the message in the delay queue until then */
 };
@@ -40,7 +41,3 @@ enum celery_kind {
     CELERY_CHORD_MEMBER /* a chord waits for the task, or for its chain */
 };
 enum celery_kind celery_kind_of(struct span headers, struct span payload);
-/* True if Celery acts on the task's failure before it rejects the task: it fails a chord, or calls error callbacks. */
-bool celery_failure_is_final(struct span headers, struct span payload);
-/* True if the hook of Celery or Dramatiq has ended this reported trace with its note that the failure is final. */
-bool trace_is_marked_final(struct span trace);

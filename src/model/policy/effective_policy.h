@@ -113,13 +113,15 @@ struct effective_policy {
         retries_are_deliveries; /* max_retries also limits deliveries: Pub/Sub's max_delivery_attempts */
     bool
         is_cloud_queue; /* it has SQS or Pub/Sub settings, where the highest max_retries stands for no limit */
-    int64_t outage_ms;          /* how long a message's retries may be suspended */
-    uint32_t outage_share_ppm;  /* of the new messages, from which their failures are an outage */
-    bool protects;              /* protection/protection.h */
-    bool has_webhook_breaker;   /* it pushes, and its breaker has the default settings */
-    bool has_webhook_backoff;   /* the same for its backoff */
-    bool retries_rejected;      /* a rejection, requeue or republished retry is a failure */
-    bool has_final_rejections;  /* except a rejection without a reported error */
+    int64_t outage_ms;         /* how long a message's retries may be suspended */
+    uint32_t outage_share_ppm; /* of the new messages, from which their failures are an outage */
+    bool protects;             /* protection/protection.h */
+    bool has_webhook_breaker;  /* it pushes, and its breaker has the default settings */
+    bool has_webhook_backoff;  /* the same for its backoff */
+    bool retries_rejected;     /* every rejection is a failure that is retried */
+    bool
+        counts_requeues; /* a requeue, a republished retry and a hook's request for a retry are failures */
+    bool has_final_rejections;
     bool discards_evicted;      /* expired and dropped messages leave no dead letter */
     bool is_transient;          /* the queue is deleted when the server starts */
     bool is_temporary;          /* it is deleted with its connection or its last consumer */

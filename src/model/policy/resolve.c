@@ -92,8 +92,8 @@ static void adjust_protection(struct effective_policy *p) {
         policy_use_built_in(p, &p->protects);
         policy_use_built_in(p, &p->retries_rejected);
     }
-    if (origin_of(p, &p->retries_rejected) == POLICY_FROM_DEFAULT)
-        p->retries_rejected = p->protects;
+    const bool is_declared = origin_of(p, &p->retries_rejected) != POLICY_FROM_DEFAULT;
+    p->counts_requeues = is_declared ? p->retries_rejected : p->protects;
     if (p->base.breaker.is_on && !p->protects &&
         origin_of(p, &p->outage_share_ppm) != POLICY_FROM_QUEUE) {
         policy_use_built_in(p, &p->outage_share_ppm);

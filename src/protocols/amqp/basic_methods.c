@@ -242,14 +242,15 @@ void basic_method(struct channel *c, const struct method *m) {
     }
     case AMQP_BASIC_NACK_METHOD: {
         const amqp_basic_nack_t *nack = m->decoded;
-        struct settlement refusal = refusal_of(nack->requeue, REQUEUE_RETURNED);
-        refusal.is_final = !nack->requeue && c->session->has_final_nack;
-        settle(c, m->id, nack->delivery_tag, nack->multiple, refusal);
+        settle(c, m->id, nack->delivery_tag, nack->multiple,
+               refusal_of(nack->requeue, REQUEUE_RETURNED));
         break;
     }
     case AMQP_BASIC_REJECT_METHOD: {
         const amqp_basic_reject_t *reject = m->decoded;
-        settle(c, m->id, reject->delivery_tag, false, refusal_of(reject->requeue, REQUEUE_FAILED));
+        struct settlement refusal = refusal_of(reject->requeue, REQUEUE_FAILED);
+        refusal.asks_retry = !reject->requeue && c->session->has_final_nack;
+        settle(c, m->id, reject->delivery_tag, false, refusal);
         break;
     }
     case AMQP_BASIC_QOS_METHOD:

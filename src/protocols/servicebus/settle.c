@@ -74,7 +74,6 @@ static struct sb_settlement settlement_of(const struct amqp1_state *state, bool 
     bool is_plain = !span_equal_str(state->error.condition, "com.microsoft:dead-letter");
     s.reason = amqp1_is_text(&reason) || !is_plain ? amqp1_text(&reason) : state->error.condition;
     s.description = amqp1_is_text(&description) ? description.bytes : state->error.description;
-    s.may_retry = is_plain && is_plain_link;
     return s;
 }
 
@@ -124,7 +123,6 @@ bool sb_settle_prepare(struct servicebus *sb, const struct sb_entity *entity,
             return sb_fail(error, SB_NOT_ALLOWED,
                            "A message in a dead-letter queue cannot be dead-lettered.");
         ret->action = SETTLE_REJECT;
-        ret->is_final = !s->may_retry;
         ret->error_class = valid_text(s->reason);
         ret->error = valid_text(s->description);
     }

@@ -9,7 +9,6 @@ enum sb_action { SB_COMPLETE, SB_ABANDON, SB_DEFER, SB_DEAD_LETTER, SB_RELEASE }
 struct sb_settlement {
     enum sb_action action;
     struct span reason, description; /* of SB_DEAD_LETTER; may be empty */
-    bool may_retry;                  /* of SB_DEAD_LETTER: a plain link's `rejected` */
     struct amqp1_value properties;   /* a map to merge into the application properties, or null */
     enum requeue requeue;            /* of a plain link's outcome */
     int64_t due_at;     /* the time that a plain link wants for the next delivery, or 0 */

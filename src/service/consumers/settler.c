@@ -89,7 +89,7 @@ void settler_add(struct settler *t, struct delivery_source *source, uint64_t id,
     item->action = outcome.action;
     item->tried = outcome.tried;
     item->requeue = outcome.requeue;
-    item->is_final = outcome.is_final;
+    item->asks_retry = outcome.asks_retry;
     item->is_automatic = outcome.is_automatic;
     item->id = id;
     item->lease = lease;

@@ -11,7 +11,7 @@ struct settlement {
     enum settle_action action;
     enum tried tried;
     enum requeue requeue;
-    bool is_final, is_automatic;
+    bool asks_retry, is_automatic;
 };
 
 /* The settlement of the next delivery of a group, which is taken oldest first. */

@@ -603,7 +603,7 @@ static bool give_back(struct engine *e, struct queue *q, int64_t now, uint32_t *
         if (q->effective.is_push)          /* its call may have arrived */
             release_message(e, s, now, 0, false);
         else
-            return_message(e, s, now, &nothing);
+            fail_by_settlement(e, s, now, &nothing);
         --*budget;
     }
     return true;

@@ -14,7 +14,7 @@ void last_retries_note_failure(struct engine *e, const struct slot *s, bool is_r
 }
 
 static bool may_have_rejected_retries(const struct queue *q) {
-    return q->retrying > 0 && q->effective.protects && q->effective.retries_rejected &&
+    return q->retrying > 0 && q->effective.protects && q->effective.counts_requeues &&
            queue_is_declared(q);
 }
 

@@ -107,7 +107,7 @@ static bool has_legacy_group(const struct engine_state *st, int64_t now, const s
 }
 
 bool reason_is_limit_of(const struct queue *q, enum reason reason) {
-    return reason == REASON_REJECTED ? q->effective.retries_rejected : reason_may_be_limit(reason);
+    return reason == REASON_REJECTED ? q->effective.counts_requeues : reason_may_be_limit(reason);
 }
 
 /* The reason with which the failure has that site, as a bit; or 0. */
