@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SET_DEFAULT, SET_PROTECT, SET_OBJECTIVES_DEFAULT };
+enum { SET_DEFAULT, SET_PROTECT, SET_OBJECTIVES_DEFAULT, SET_FINAL_REJECTIONS };
 
 /* -- the rows ---------------------------------------------------------------------------------- */
 
@@ -22,6 +22,7 @@ const struct setting legacy_default_rows[] = {
     {.name = "protect", .id = SET_PROTECT, .traits = SETTING_LIVE, .help = "older form of default.protect"},
     {.name = "objectives-default", .value = "JSON", .id = SET_OBJECTIVES_DEFAULT, .traits = SETTING_LIVE, .otherwise = "none",
      .help = "older form of default.objectives; only for queues without any of their own"},
+    {.name = "default.final_rejections", .value = "true", .id = SET_FINAL_REJECTIONS, .traits = SETTING_LIVE},
     {0},
 };
 // clang-format on
@@ -152,6 +153,12 @@ static bool read_legacy_objectives(const char *text, struct buf *out, struct tro
 /* Appends the member of a policy document for which a legacy setting stands. */
 static bool add_legacy_member(const struct setting *setting, const char *text, struct buf *out,
                               struct trouble *t) {
+    if (setting->id == SET_FINAL_REJECTIONS)
+        return strcmp(text, "true") == 0 ||
+               trouble_say(
+                   t,
+                   "is always true; to retry rejected messages, write instead:\n  " DEFAULT_SETTING_PREFIX
+                   "retry_rejected = true");
     if (setting->id == SET_OBJECTIVES_DEFAULT) {
         json_add_name(span_str("objectives"), out);
         return read_legacy_objectives(text, out, t);

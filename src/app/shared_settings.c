@@ -14,6 +14,8 @@
 enum { TAG_DIGITS = 8, CERTIFICATE = 0 };
 
 static uint64_t hash_built_in(const struct setting *setting) {
+    if (strcmp(setting->name, "default.retry_rejected") == 0) /* as release 0.11 describes it */
+        return hash64(span_str("as protect"), 0);
     return setting->otherwise != NULL ? hash64(span_str(setting->otherwise), 0) : 0;
 }
 
@@ -98,7 +100,7 @@ static bool is_first_default(const char *name) {
 }
 
 /* A later setting counts only if it differs from its built-in value, so that nodes of two releases agree during an upgrade. Release 0.11
- * has no built-in `triage_seconds`, so that always counts. */
+ * has no built-in `triage_seconds` or final rejections, so those always count. */
 static uint64_t hash_defaults(const struct config *c) {
     uint64_t hash = 0;
     for (const char *const *name = first_defaults; *name != NULL; name++)
@@ -110,7 +112,7 @@ static uint64_t hash_defaults(const struct config *c) {
              strcmp(row->name, "default.objectives.triage_seconds") == 0))
             hash += hash64(span_str(row->name), value);
     }
-    return hash;
+    return hash + hash64(span_str("default.final_rejections"), hash64(span_str("true"), 0));
 }
 
 static uint64_t hash_outbound(const struct config *c) {
@@ -192,7 +194,9 @@ static size_t position_of(const char *name) {
 static size_t count_comparable_with_0_11(const struct config *c) {
     if (c->token != NULL && hash_text(c, "trust-loopback") == 0)
         return position_of("trust-loopback");
-    return default_settings_omit_objective(c->settings) ? position_of("default.*") : SHARED_COUNT;
+    const bool omits_default = default_settings_omit_objective(c->settings) ||
+                               hash_text(c, "default.final_rejections") == 0;
+    return omits_default ? position_of("default.*") : SHARED_COUNT;
 }
 
 void shared_settings_load(struct shared_settings *s, const struct config *config,

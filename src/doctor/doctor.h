@@ -109,6 +109,7 @@ struct doctor_state {
     struct slowdown slowdown;
     bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
     bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
+    bool has_old_dramatiq_hook; /* which reports errors, but asks for no retry */
     bool may_reject;            /* it was declared over AMQP, or has had a rejection */
     bool holds_replies;         /* temporary with x-expires: reading it is optional */
     uint64_t expired;           /* dead letters with that reason */

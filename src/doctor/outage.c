@@ -62,6 +62,12 @@ bool outage_is_unnoticed(const struct doctor_queue *q) {
     return q->state != NULL && q->state->may_reject && needs_retry_rejected(q);
 }
 
+bool outage_needs_newer_hook(const struct doctor_queue *q) {
+    const struct effective_policy *e = q->sources != NULL ? q->sources->effective : NULL;
+    return e != NULL && e->counts_requeues && !e->retries_rejected && q->state != NULL &&
+           q->state->has_old_dramatiq_hook;
+}
+
 bool outage_delayed_retry(const struct doctor_queue *q, struct outage_retries *ret) {
     const struct effective_policy *e = q->sources != NULL ? q->sources->effective : NULL;
     if (e == NULL || e->requeue_delay.kinds == 0 || e->is_push)
@@ -82,8 +88,12 @@ bool outage_delayed_retry(const struct doctor_queue *q, struct outage_retries *r
 void outage_advise(const struct doctor_queue *q, struct buf *out) {
     const struct policy p = outage_policy(q);
     if (outage_is_unnoticed(q)) {
-        buf_add_str(out, p.breaker.is_on || doctor_is_protected(q) ? "set retry_rejected: true"
-                                                                   : "set protect: true");
+        /* `retry_rejected` would also repeat the failures that those hooks know to be final. */
+        buf_add_str(
+            out,
+            p.breaker.is_on || doctor_is_protected(q)
+                ? "set retry_rejected: true"
+                : "set protect: true, and retry_rejected: true if rejected messages may run again and are no tasks of Celery or Dramatiq");
         return;
     }
     const unsigned attempts = attempt_limit_of(&p).count;

@@ -9,6 +9,8 @@
 struct policy outage_policy(const struct doctor_queue *q);
 /* True if its consumers' failures reach neither the retries nor the circuit breaker. */
 bool outage_is_unnoticed(const struct doctor_queue *q);
+/* True if only the age of its Dramatiq hook keeps `protect` from retrying the rejected messages. */
+bool outage_needs_newer_hook(const struct doctor_queue *q);
 /* Appends settings with which it survives OUTAGE_MS. */
 void outage_advise(const struct doctor_queue *q, struct buf *out);
 /* By its policy or, on a server, by the setting `protect`. */

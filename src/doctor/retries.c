@@ -91,6 +91,14 @@ static void check_delayed_retry(struct check *c, struct outage_retries retries) 
 }
 
 void doctor_check_outage(struct check *c) {
+    if (outage_needs_newer_hook(c->q)) {
+        buf_add_str(
+            &c->fact,
+            "the Dramatiq hook of its workers is older than 0.12, and asks for no retries: an outage dead-letters healthy messages");
+        buf_add_str(&c->fix, "upgrade the Python library in the workers");
+        tell(c, "D04", SEVERITY_WARN);
+        return;
+    }
     struct outage_retries delayed;
     if (outage_delayed_retry(c->q, &delayed)) {
         check_delayed_retry(c, delayed);

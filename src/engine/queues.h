@@ -160,6 +160,7 @@ struct queue_view {
     struct slowdown slowdown; /* not in a brief view */
     /* NULL: nothing was counted; good as long as the queue is, and nothing happens */
     const struct queue_tally *tally;
+    bool has_old_dramatiq_hook;
     /* First failure of the message that has been failing for longest and is not over yet, as far as
      * that is known: of those that failed or were handed out again since the last one that was known
      * ended. 0 = none. Not in a brief view. */

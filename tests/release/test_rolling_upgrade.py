@@ -25,7 +25,7 @@ SHARED_SETTINGS = {"amqp-user": "shop:secret", "amqp-permission": "shop / .* .* 
                    "default.lease_seconds": "10m", "default.objectives.triage_seconds": "2d"}
 # The previous release's `nixie init` and Helm chart wrote these.
 INIT_LINES = {"trust-loopback": "off", "default.objectives.finish_seconds": "1h", "default.objectives.dead_share": "5%",
-              "default.objectives.triage_seconds": "1d"}
+              "default.objectives.triage_seconds": "1d", "default.final_rejections": "true"}
 OTHER_VALUES = {"sqs-region": "elsewhere", "backup-interval": "2h"}
 
 

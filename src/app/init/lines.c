@@ -61,11 +61,6 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
          .value = "true",
          .replaces = {"protect"},
          .comment = "During an outage, retries wait instead of using up their attempts."},
-        {.name = "default.final_rejections",
-         .value = "true",
-         .comment =
-             "As on RabbitMQ, a message that an AMQP consumer rejects does not run again. With a hook\n"
-             "# that reports the error, it is retried first."},
         {.name = "default.max_retries",
          .value = "8",
          .comment =

@@ -246,7 +246,7 @@ static int64_t setting_ms(const struct json *effective, const char *name) {
                : 0;
 }
 
-/* Without retry_rejected, only the delayed retry and the delivery limits apply to a requeued message. */
+/* Unless a requeue uses an attempt, only the delayed retry and the delivery limits apply to a requeued message. */
 static void read_delayed_retry(const struct cli *cli, const struct given *g,
                                const struct json *effective, struct plan *plan) {
     struct plan_inputs *in = &plan->in;
@@ -259,8 +259,8 @@ static void read_delayed_retry(const struct cli *cli, const struct given *g,
     if (delay.min_ms == 0 || g->backoff != NULL)
         return;
     in->requeue_delay = delay;
-    if ((in->protects && !member_is_true(find_setting(effective, "protect"), "value")) ||
-        member_is_true(find_setting(effective, "retry_rejected"), "value")) {
+    const struct json *declared = find_setting(effective, "retry_rejected");
+    if (declared != NULL ? member_is_true(declared, "value") : in->protects) {
         cli_note(cli,
                  "%s has a delayed retry, so this plan uses the longer of its wait and the backoff",
                  g->queue);
@@ -468,8 +468,9 @@ static void note_exceptions(const struct cli *cli, const struct plan *plan,
     const struct plan_inputs *in = &plan->in;
     if (in->attempts > 0 && r->runs_max < 0)
         cli_note(cli, "the runs of a message are unbounded; max_deliveries would limit them");
-    else if (r->runs_max >= 0 &&
-             (in->deliveries_max == 0 || r->runs_max < (double)in->deliveries_max))
+    if (r->runs_max == 1) /* a limit of 1 is exact */
+        return;
+    if (r->runs_max >= 0 && (in->deliveries_max == 0 || r->runs_max < (double)in->deliveries_max))
         cli_note(
             cli,
             "not in the runs: releases, requeues, webhook throttling, crashes that may be another message's fault%s",

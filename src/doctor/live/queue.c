@@ -108,6 +108,7 @@ static void look_at_declaration(struct doctor_round *d, const struct queue_view 
     if (engine_queue_amqp(d->engine, name, &amqp) != OK)
         return;
     s->may_reject = amqp.is_declared || q->deaths_by[REASON_REJECTED] > 0;
+    s->has_old_dramatiq_hook = q->has_old_dramatiq_hook;
     s->is_temporary = amqp.exclusive || amqp.auto_delete;
     s->holds_replies = s->is_temporary && amqp.effective.expires_ms > 0;
 }

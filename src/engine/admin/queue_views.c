@@ -167,6 +167,7 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .breaker_cause = q->breaker_cause,
         .throttle = throttle_view_of(q),
         .tally = tally_of(q),
+        .has_old_dramatiq_hook = q->guard != NULL && q->guard->has_old_dramatiq_hook,
         .durations = q->guard ? q->guard->durations : NULL,
         .waiting = q->watchers,
     };

@@ -121,7 +121,6 @@ struct effective_policy {
     bool retries_rejected;     /* every rejection is a failure that is retried */
     bool
         counts_requeues; /* a requeue, a republished retry and a hook's request for a retry are failures */
-    bool has_final_rejections;
     bool discards_evicted;      /* expired and dropped messages leave no dead letter */
     bool is_transient;          /* the queue is deleted when the server starts */
     bool is_temporary;          /* it is deleted with its connection or its last consumer */

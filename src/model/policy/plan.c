@@ -59,14 +59,14 @@ static struct retries retries_within(const struct plan_inputs *in, double most_s
 static double runs_max(const struct plan_inputs *in) {
     if (in->retries_forever)
         return in->deliveries_max > 0 ? (double)in->deliveries_max : -1;
-    const double free_runs =
-        in->protects || in->has_breaker ? free_failures_max(in->suspension_ms) : 0;
-    const double runs = fmax(in->attempts, in->rule_attempts) + free_runs;
+    const double attempts = fmax(in->attempts, in->rule_attempts);
+    const bool has_free_runs = (in->protects || in->has_breaker) && attempts > 1;
+    const double runs = attempts + (has_free_runs ? free_failures_max(in->suspension_ms) : 0);
     return in->deliveries_max > 0 ? fmin(runs, (double)in->deliveries_max) : runs;
 }
 
 static double survived_s(const struct plan_inputs *in, double horizon_s) {
-    if (!in->protects || in->deliveries_max == 1)
+    if (!in->protects || in->deliveries_max == 1 || in->attempts == 1)
         return horizon_s;
     const int64_t life_ms = in->ttl_s > 0 ? (int64_t)(in->ttl_s * 1000) : INT64_MAX;
     const double suspension_s =

@@ -1,4 +1,6 @@
 /* Reads and writes the JSON form of a policy, as the table in fields.c describes it. */
+#include "base/json_member.h"
+#include "model/dialect/text.h"
 #include "model/message.h"
 #include "model/policy/alert.h"
 #include "model/policy/defaults.h"
@@ -11,6 +13,8 @@
 #include <stdio.h>
 
 #define FIELDS_MAX 64
+/* Release 0.11 has stored this member. It has no effect, and is neither stored nor shown. */
+#define FINAL_REJECTIONS "final_rejections"
 /* More than any valid array takes as JSON, with each of its bytes escaped. */
 #define DUMP_BYTES_MAX (2 * 1024 * 1024)
 
@@ -83,7 +87,7 @@ static bool check_kind(const struct fields *in, const struct policy_field *f,
 }
 
 static void read_fields(const struct fields *in, const struct policy_field *fields,
-                        const char *other_name, struct policy_values *v);
+                        struct policy_values *v);
 
 static void read_object(const struct fields *in, const struct policy_field *f,
                         const struct json *value, struct policy_values *v) {
@@ -96,7 +100,7 @@ static void read_object(const struct fields *in, const struct policy_field *f,
     char prefix[64];
     snprintf(prefix, sizeof prefix, "%s%s.", in->prefix, f->name);
     read_fields(&(struct fields){.object = value, .prefix = prefix, .errors = in->errors},
-                f->members, NULL, v);
+                f->members, v);
 }
 
 /* `value` is present, and not null if the field is nullable. */
@@ -145,14 +149,17 @@ static void read_value(const struct fields *in, const struct policy_field *f,
 
 /* Absent fields keep their values. The caller reads the member `other_name`, if there is one. */
 static void read_fields(const struct fields *in, const struct policy_field *fields,
-                        const char *other_name, struct policy_values *v) {
-    const char *names[FIELDS_MAX + 2] = {0};
+                        struct policy_values *v) {
+    const char *names[FIELDS_MAX + 3] = {0};
     size_t count = 0;
     for (; fields[count].name; count++) {
         assert(count < FIELDS_MAX);
         names[count] = fields[count].name;
     }
-    names[count] = other_name;
+    if (fields == policy_fields) {
+        names[count++] = "protocols";
+        names[count] = json_get(in->object, FINAL_REJECTIONS) != NULL ? FINAL_REJECTIONS : NULL;
+    }
     fields_known(in, names);
     for (const struct policy_field *f = fields; f->name; f++) {
         const struct json *value = json_get(in->object, f->name);
@@ -220,7 +227,12 @@ struct policy policy_from_json(const struct json *v, struct field_errors *errors
     const struct fields in = {.object = v, .prefix = "", .errors = errors};
     buf_clear(memory);
     if (json_is(v, JSON_OBJECT)) {
-        read_fields(&in, policy_fields, "protocols", &values);
+        read_fields(&in, policy_fields, &values);
+        const struct json *final = json_get(v, FINAL_REJECTIONS);
+        if (final != NULL && !json_is(final, JSON_NULL) && !member_is_true(v, FINAL_REJECTIONS))
+            field_error_add(
+                errors, "", FINAL_REJECTIONS, "not_allowed",
+                "is always true; to retry rejected messages, set retry_rejected to true instead");
         if (errors->count == 0) /* an invalid value may be of any size */
             store_arrays(&in, memory, &values);
         policy_declare(&values.policy, policy_members_in(v));
@@ -317,7 +329,15 @@ void backoff_to_json(const struct backoff *b, struct json_writer *w) {
 }
 
 void policy_to_json(const struct policy *p, const struct policy_texts *t, struct json_writer *w) {
-    write_fields(policy_fields, &(struct policy_values){*p, *t}, w);
+    struct policy_values values = {*p, *t};
+    struct buf storage = {.max = SIZE_MAX};
+    if (text_contains(t->extensions, FINAL_REJECTIONS)) {
+        struct json *members = json_parse_stored(t->extensions);
+        values.texts.extensions = policy_extensions_without(members, FINAL_REJECTIONS, &storage);
+        json_free(members);
+    }
+    write_fields(policy_fields, &values, w);
+    buf_release(&storage);
 }
 
 void policy_to_masked_json(const struct policy *p, const struct policy_texts *t,

@@ -73,7 +73,6 @@ spec:
             {{- end }}
             {{- if .Values.recommended }}
             - --default.protect=true
-            - --default.final_rejections=true
             - --default.max_retries=8
             {{- end }}
             {{- with include "nixie.settings" . }}{{ trim . | nindent 12 }}{{ end }}

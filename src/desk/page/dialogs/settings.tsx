@@ -54,7 +54,6 @@ const SECTIONS: Record<string, Setting[]> = {
     { path: 'protect', label: 'Protect', type: 'boolean' },
     { path: 'breaker', label: 'Circuit breaker', type: 'switch' },
     { path: 'retry_rejected', label: 'Retry rejected messages', type: 'boolean' },
-    { path: 'final_rejections', label: 'Final rejections', type: 'boolean' },
   ],
   'Dead letters': [
     { path: 'retention.dead_seconds', label: 'Retention', unset: 'Indefinite' },
