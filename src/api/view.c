@@ -293,6 +293,8 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         view_decoded(w, m->decoded);
     uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
     int64_t ttl_ms = is_moved_export(m, flags) ? m->source_ttl_ms : m->ttl_ms;
+    if (is_moved_export(m, flags) ? m->source_has_own_max_retries : m->has_own_max_retries)
+        view_flag(w, "has_own_max_retries", true);
     if (priority != 0)
         view_number(w, "priority", priority);
     if (m->state == STATE_PENDING && m->available_at > now)

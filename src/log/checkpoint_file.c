@@ -172,6 +172,10 @@ void checkpoint_remove(const struct log_io *io, void *io_ctx, bool is_all) {
         (void)io->remove(io_ctx, CHECKPOINT_FILE);
 }
 
+static bool is_readable_format(uint64_t format) {
+    return format >= CHECKPOINT_FORMAT_MIN && format <= CHECKPOINT_FORMAT;
+}
+
 uint64_t checkpoint_log_end(const struct log_io *io, void *io_ctx) {
     int handle = io->open(io_ctx, CHECKPOINT_FILE, false, 0);
     if (handle < 0)
@@ -180,7 +184,7 @@ uint64_t checkpoint_log_end(const struct log_io *io, void *io_ctx) {
     int e = io->read(io_ctx, handle, 0, p, sizeof p);
     io->close(io_ctx, handle);
     struct header h;
-    if (e < 0 || !header_get(p, &h) || h.format != CHECKPOINT_FORMAT)
+    if (e < 0 || !header_get(p, &h) || !is_readable_format(h.format))
         return 0;
     return has_same_identity(io, io_ctx, &h) ? h.end : 0;
 }
@@ -368,7 +372,7 @@ static const char *find_problem(struct checkpoint_reader *r) {
     void *io_ctx = r->window.io_ctx;
     const struct header *h = &r->header;
     const uint8_t *p = window_at(&r->window, 0, HEADER_BYTES);
-    if (p && le_get64(p) == MAGIC && le_get64(p + 8) != CHECKPOINT_FORMAT)
+    if (p && le_get64(p) == MAGIC && !is_readable_format(le_get64(p + 8)))
         return "it has another format version";
     if (!p || !header_get(p, &r->header))
         return "it is damaged";

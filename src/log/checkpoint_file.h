@@ -6,7 +6,8 @@
 #include "log/log.h"
 
 #define CHECKPOINT_FILE "checkpoint"
-#define CHECKPOINT_FORMAT 1
+#define CHECKPOINT_FORMAT 2
+#define CHECKPOINT_FORMAT_MIN 1 /* the oldest that is read; it only lacks a flag of a message */
 #define CHECKPOINT_BLOCK_HEADER_BYTES 24
 #define CHECKPOINT_BLOCK_BYTES_MAX ((size_t)64 * 1024 * 1024)
 

@@ -21,7 +21,9 @@ enum {
     HAS_ARRIVAL = 128,
     HAS_ALL = 255
 };
-#define IS_DEFERRED 64U /* in the byte of the state */
+/* In the byte of the state: */
+#define IS_DEFERRED 64U
+#define HAS_OWN_MAX_RETRIES 128U
 
 #define JOB_PARTS (JOB_PART_OPEN + 1U)
 #define HAS_FAN_OUT (2 * JOB_PARTS)
@@ -60,7 +62,8 @@ static struct letter_image letter_get(struct in *in) {
 }
 
 static void image_put(struct out *o, const struct message_image *m) {
-    put8(o, m->state | (unsigned)m->crowd << 4 | (m->is_deferred ? IS_DEFERRED : 0U));
+    put8(o, m->state | (unsigned)m->crowd << 4 | (m->is_deferred ? IS_DEFERRED : 0U) |
+                (m->has_own_max_retries ? HAS_OWN_MAX_RETRIES : 0U));
     put8(o, m->reason);
     put8(o, m->retry_count);
     put8(o, m->max_retries);
@@ -88,13 +91,14 @@ static void image_put(struct out *o, const struct message_image *m) {
 
 /* `*m` must be zeroed: absent fields are not written. */
 static void image_get(struct in *in, struct message_image *m) {
-    unsigned state = get_up_to(in, IS_DEFERRED | CROWD_MOST << 4 | STATE_DISCARDED);
+    unsigned state = get8(in);
     if ((state & 15) > STATE_DISCARDED)
         in->bad = true;
     else
         m->state = state & 15;
     m->crowd = state >> 4 & CROWD_MOST;
     m->is_deferred = (state & IS_DEFERRED) != 0;
+    m->has_own_max_retries = (state & HAS_OWN_MAX_RETRIES) != 0;
     m->reason = get_up_to(in, REASON_MANUAL);
     m->retry_count = get8(in);
     m->max_retries = get8(in);
@@ -211,23 +215,29 @@ enum {
 #define MESSAGE_CARRIED_WITH_DUE_AT 5U
 /* In the byte of the origin, because the trailing flags are used up. The uid follows the parent's id. */
 #define MESSAGE_HAS_UID 128U
+/* In the same byte: earlier releases would accept any value in the source image itself. */
+#define MESSAGE_SOURCE_HAS_OWN_MAX_RETRIES 64U
+#define MESSAGE_ORIGIN_FLAGS (MESSAGE_HAS_UID | MESSAGE_SOURCE_HAS_OWN_MAX_RETRIES)
 #define MESSAGE_ORIGIN_AT 16
 
 static void origin_put(struct out *o, const struct record_message *r) {
-    const unsigned has_uid = r->uid.is_set ? MESSAGE_HAS_UID : 0U;
+    const unsigned flags =
+        (r->uid.is_set ? MESSAGE_HAS_UID : 0U) |
+        (r->source.has_own_max_retries ? MESSAGE_SOURCE_HAS_OWN_MAX_RETRIES : 0U);
     if (r->how == MESSAGE_CARRIED && r->due_at != 0) {
-        put8(o, MESSAGE_CARRIED_WITH_DUE_AT | has_uid);
+        put8(o, MESSAGE_CARRIED_WITH_DUE_AT | flags);
         put_time(o, r->due_at);
         return;
     }
-    put8(o, r->how | has_uid);
+    put8(o, r->how | flags);
     if (r->how == MESSAGE_MOVED)
         put64(o, r->moved_from);
 }
 
 static void origin_get(struct in *in, struct record_message *ret) {
-    const unsigned byte = get8(in), how = byte & ~MESSAGE_HAS_UID;
+    const unsigned byte = get8(in), how = byte & ~MESSAGE_ORIGIN_FLAGS;
     ret->uid.is_set = (byte & MESSAGE_HAS_UID) != 0;
+    ret->source.has_own_max_retries = (byte & MESSAGE_SOURCE_HAS_OWN_MAX_RETRIES) != 0;
     if (how > MESSAGE_CARRIED_WITH_DUE_AT) {
         in->bad = true;
         return;
@@ -334,13 +344,14 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
 
 bool record_message_is_current(struct span meta, uint64_t id, uint64_t queue, int64_t due_at,
                                const struct message_image *image, int64_t idempotency_until) {
-    const bool has_uid = meta.n > MESSAGE_ORIGIN_AT && meta.p[MESSAGE_ORIGIN_AT] & MESSAGE_HAS_UID;
+    const unsigned flags =
+        meta.n > MESSAGE_ORIGIN_AT ? meta.p[MESSAGE_ORIGIN_AT] & MESSAGE_ORIGIN_FLAGS : 0U;
     uint8_t expected[RECORD_META_MAX];
     struct out o = {expected, 0};
     put64(&o, id);
     put64(&o, queue);
-    origin_put(&o, &(struct record_message){
-                       .how = MESSAGE_CARRIED, .due_at = due_at, .uid.is_set = has_uid});
+    origin_put(&o, &(struct record_message){.how = MESSAGE_CARRIED, .due_at = due_at});
+    expected[MESSAGE_ORIGIN_AT] |= (uint8_t)flags; /* they change only with a new record */
     image_put(&o, image);
     const size_t until_at = o.n + 2 * sizeof(int64_t); /* after created_at and ttl_ms */
     return meta.n >= until_at + sizeof(int64_t) && memcmp(meta.p, expected, o.n) == 0 &&
@@ -383,6 +394,8 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     ret->publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
     if (more & MESSAGE_HAS_SOURCE)
         source_get(&in, &ret->source);
+    else
+        in.bad |= ret->source.has_own_max_retries;
     if (more & MESSAGE_HAS_PROVENANCE)
         ret->provenance = get_data(&in, &data, get32(&in));
     if (more & MESSAGE_HAS_FIRST_ORIGIN) {

@@ -50,7 +50,7 @@ SOMETIMES = {"waiting", "kept_until", "refusal", "deferred", "servicebus", "pubs
              "lease_expires_at", "attempt", "max_attempt_seconds",
              "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
              "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded",
-             "candidate_queues", "uid", "outcome", "result", "result_omitted", "outbox_behind"}
+             "candidate_queues", "uid", "outcome", "result", "result_omitted", "outbox_behind", "has_own_max_retries"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}

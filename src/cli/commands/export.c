@@ -404,7 +404,7 @@ static const struct option_spec options[] = {
      .text = &given.release,
      .choices = release_names,
      .resolve_alias = release_name_of_commit,
-     .help = "write a file for an earlier release: 0.1 to 0.10"},
+     .help = "write a file for an earlier release: 0.1 to 0.11"},
     OPTION_END,
 };
 

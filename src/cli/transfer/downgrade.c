@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/param.h>
 
-const char *const release_names[] = {"0.1", "0.2", "0.3", "0.4",  "0.5", "0.6",
-                                     "0.7", "0.8", "0.9", "0.10", NULL};
+const char *const release_names[] = {"0.1", "0.2", "0.3", "0.4",  "0.5",  "0.6",
+                                     "0.7", "0.8", "0.9", "0.10", "0.11", NULL};
 static const char *const release_commits[] = {"0d395d0",  "5a42c74",  "d9e4408e", "22a81d51",
                                               "2b1f3a20", "21e1b961", "0160b8b8", "fc12afc5",
-                                              "651b0673", "1c7c6cb1"};
+                                              "651b0673", "1c7c6cb1", "c09350311"};
 
 const char *release_name_of_commit(const char *text) {
     for (size_t i = 0; release_names[i] != NULL; i++) {
@@ -177,13 +177,15 @@ static void put_attempts(struct rewrite *r) {
 bool downgrade_letter(const struct json *letter, enum release release, struct buf *out) {
     struct rewrite r = {.letter = letter, .release = release};
     json_writer_init(&r.writer, out);
+    json_begin(&r.writer, '{');
     if (release >= RELEASE_0_7) {
-        put_exact(&r.writer, letter);
+        copy_members_except(&r.writer, letter, (const char *const[]){"has_own_max_retries", NULL});
+        json_end(&r.writer, '}');
         return false;
     }
-    json_begin(&r.writer, '{');
-    if (release >= RELEASE_0_4) { /* only the attempts have changed since */
-        copy_members_except(&r.writer, letter, (const char *const[]){"attempts", NULL});
+    if (release >= RELEASE_0_4) {
+        copy_members_except(&r.writer, letter,
+                            (const char *const[]){"has_own_max_retries", "attempts", NULL});
     } else {
         for (size_t i = 0; i <= (size_t)release; i++)
             copy_members(&r.writer, letter, limits[i].added_members);

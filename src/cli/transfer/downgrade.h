@@ -14,7 +14,8 @@ enum release {
     RELEASE_0_7,
     RELEASE_0_8,
     RELEASE_0_9,
-    RELEASE_0_10
+    RELEASE_0_10,
+    RELEASE_0_11
 };
 extern const char *const release_names[]; /* by enum release; ends with NULL */
 /* Returns `text` unless it is the commit of a release. */

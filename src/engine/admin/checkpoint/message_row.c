@@ -18,6 +18,7 @@ enum {
     IS_DEFERRED = 1 << 13,
     IS_UNROUTABLE = 1 << 14,
     IS_OUTBOUND = 1 << 15,
+    HAS_OWN_MAX_RETRIES = 1 << 16,
 };
 
 /* The upper bits of COLUMN_UNTRIED, which earlier releases ignore, hold the time from a message's due time to its last change. */
@@ -88,6 +89,7 @@ static void put_image(uint64_t *c, const struct message_image *m) {
     put_time(c, COLUMN_EXPIRES_AT, HAS_EXPIRES_AT, m->expires_at);
     put_time(c, COLUMN_FIRST_FAILED_AT, HAS_FIRST_FAILED_AT, m->first_failed_at);
     put_flag(c, IS_RETRY, m->is_retry);
+    put_flag(c, HAS_OWN_MAX_RETRIES, m->has_own_max_retries);
     put_flag(c, IS_ALONE, m->is_alone);
     put_flag(c, IN_COMPANY, m->in_company);
     put_flag(c, IS_EXCUSED, m->is_excused);
@@ -106,6 +108,7 @@ static struct message_image get_image(const uint64_t *c) {
         .reason = (enum reason)c[COLUMN_REASON],
         .retry_count = (uint8_t)c[COLUMN_RETRY_COUNT],
         .max_retries = (uint8_t)c[COLUMN_MAX_RETRIES],
+        .has_own_max_retries = has_flag(c, HAS_OWN_MAX_RETRIES),
         .priority = (uint8_t)c[COLUMN_PRIORITY],
         .deliveries = (uint32_t)c[COLUMN_DELIVERIES],
         .untried = (uint16_t)c[COLUMN_UNTRIED],
