@@ -396,6 +396,7 @@ bool model_same_message(const struct model *m, struct engine *e, const struct mo
     SAME("message", x->id, "is_held", v.is_held, model_standing(m, x) != GOES);
     SAME("message", x->id, "retry_count", v.retry_count, x->retry_count);
     SAME("message", x->id, "max_retries", v.max_retries, x->max_retries);
+    SAME("message", x->id, "has_own_max_retries", v.has_own_max_retries, x->has_own_max_retries);
     SAME("message", x->id, "priority", v.priority, x->priority);
     SAME("message", x->id, "deliveries", v.deliveries, x->deliveries);
     if (x->state == STATE_PROCESSING)

@@ -188,6 +188,7 @@ static struct model_message *message_add(struct run *r, const struct op_item *it
     int64_t delay_ms = item->delay_ms < 0 ? p->delay_ms : item->delay_ms;
     struct model_message *x = message_put(m, m->next_id, r->op->queue, now);
     x->max_retries = item->max_retries ? item->max_retries : p->max_retries;
+    x->has_own_max_retries = item->max_retries != 0;
     x->priority = item->priority;
     x->next_at = delay_ms > 0 ? now + delay_ms : 0;
     x->ttl_ms = item->ttl_ms < 0 ? p->ttl_ms : item->ttl_ms;

@@ -57,6 +57,7 @@ struct op_item {
     struct key key;
     uint8_t idempotency; /* 0 = none */
     uint8_t max_retries, priority;
+    bool has_own_max_retries; /* only of an imported letter */
     int64_t delay_ms, ttl_ms;
     /* settle: texts follow from the tag, 0 = none */
     enum settle_action action;
@@ -167,6 +168,7 @@ struct model_message {
     enum state state;
     enum reason reason;
     uint8_t retry_count, max_retries, priority;
+    bool has_own_max_retries;
     bool is_retry;
     bool waiting;    /* pending: not ready before a tick says so */
     bool kept;       /* succeeded: its idempotency window is open */
@@ -211,6 +213,7 @@ struct model_message {
         uint64_t serial, rank; /* rank 0 = not ordered */
         int64_t ttl_ms;
         uint8_t max_retries;
+        bool has_own_max_retries;
     } saved; /* its settings in the source */
 };
 

@@ -204,6 +204,7 @@ static struct model_message *copy_put(struct model *m, const struct model_messag
     struct model_message of = *x; /* it may move */
     struct model_message *c = message_put(m, m->next_id, queue, now);
     c->max_retries = of.max_retries;
+    c->has_own_max_retries = of.has_own_max_retries;
     c->priority = of.priority;
     c->ttl_ms = of.ttl_ms;
     c->expires_at = of.ttl_ms ? now + of.ttl_ms : 0;
@@ -439,6 +440,7 @@ static void import_one(struct run *r, const struct op_item *item, uint64_t id) {
     x->reason = item->reason;
     x->retry_count = item->retry_count;
     x->max_retries = item->max_retries;
+    x->has_own_max_retries = item->has_own_max_retries;
     x->priority = item->priority;
     x->ttl_ms = item->ttl_ms;
     x->tag = item->tag;

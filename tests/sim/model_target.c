@@ -103,6 +103,7 @@ void restore_settings(const struct model *m, const struct model_message *of,
     if (of->source) {
         x->ttl_ms = of->saved.ttl_ms;
         x->max_retries = of->saved.max_retries;
+        x->has_own_max_retries = of->saved.has_own_max_retries;
         if (x->is_ordered && of->saved.rank && of->saved.serial == m->queues[x->queue].serial)
             x->rank = of->saved.rank;
     }
@@ -154,6 +155,7 @@ void dead_letter(struct run *r, struct model_message *x, int to, enum reason rea
         x->saved.rank = x->is_ordered ? x->rank : 0;
         x->saved.ttl_ms = x->ttl_ms;
         x->saved.max_retries = x->max_retries;
+        x->saved.has_own_max_retries = x->has_own_max_retries;
     }
     x->source = 0;
     move_to(m, x, to);
@@ -162,6 +164,7 @@ void dead_letter(struct run *r, struct model_message *x, int to, enum reason rea
     x->state = STATE_PENDING;
     x->retry_count = 0;
     x->max_retries = m->queues[to].policy.max_retries;
+    x->has_own_max_retries = false;
     x->ttl_ms = x->expires_at = 0;
     x->deliveries_before = x->deliveries;
     x->exempt_deliveries = 0;
@@ -201,6 +204,7 @@ bool end_delay(struct run *r, struct model_message *x, int to) {
     x->waiting = x->is_retry = x->is_alone = false;
     x->retry_count = 0;
     x->max_retries = m->queues[to].policy.max_retries;
+    x->has_own_max_retries = false;
     x->ttl_ms = x->expires_at = x->next_at = 0;
     x->deliveries_before = x->deliveries;
     x->exempt_deliveries = 0;

@@ -84,6 +84,8 @@ static void any_letter(struct world *w, struct op *op, size_t i) {
     item->tag = any_error(w);
     item->key = any_key(w, w->next_tag++);
     item->max_retries = (uint8_t)(1 + dice(w, 5));
+    item->has_own_max_retries =
+        item->max_retries % 2 == 0; /* another draw would change the stored seeds */
     item->priority = (uint8_t)dice(w, PRIORITY_MAX + 1);
     item->ttl_ms = dice(w, 3) ? 0 : (int64_t)(1 + dice(w, 20000));
     item->created_at = known ? known->created_at : w->now - 1000 - (int64_t)dice(w, 100000);

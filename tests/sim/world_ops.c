@@ -185,6 +185,7 @@ static enum err do_import(struct world *w, struct op *op, struct outcome *got) {
                                        .headers = keep_headers(item),
                                        .key = keep(key_bytes(item->key)),
                                        .max_retries = item->max_retries,
+                                       .has_own_max_retries = item->has_own_max_retries,
                                        .retry_count = item->retry_count,
                                        .priority = item->priority,
                                        .reason = item->reason,

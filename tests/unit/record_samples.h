@@ -53,7 +53,7 @@ static const struct any_record SAMPLES[] = {
         .image = {.state = STATE_PENDING, .max_retries = 6, .priority = 8, .updated_at = 9, .next_at = 10},
         .idempotency_hash = {11, 12}, .parent_id = 13, .publish_id = 14, .origin_id = 15, .origin = TEXT("o"),
         .first_origin = TEXT("fo"), .headers = TEXT("{ }"), .key = TEXT("key1"), .payload = TEXT("\"hello\""),
-        .source = {16, 17, 18, 19, 20, 21}}},
+        .source = {16, 17, 18, 19, 20, 21, false}}},
     {RECORD_STATE, .state = {
         .id = 7, .queue = 1, .job_was = JOB_PART_OPEN, .event = EVENT,
         .image = {.state = STATE_DEAD, .reason = REASON_PERMANENT, .retry_count = 3, .max_retries = 4,

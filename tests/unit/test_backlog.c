@@ -1,4 +1,4 @@
-/* A change of the time to live that is interrupted partway through the backlog (engine/backlog.h). */
+/* Changes of the backlog (engine/backlog.h), mostly of the time to live and interrupted partway. */
 #include "engine/backlog.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
@@ -114,11 +114,36 @@ static void with_older_nodes_it_must_be_repeated(void) {
     end_with_ttl(TTL_MS);
 }
 
+/* The message's own limit equals its queue's. In format 11, it counts as inherited. */
+static void a_message_keeps_its_own_limit(void) {
+    for (unsigned format = OWN_MAX_RETRIES_FORMAT - 1; format <= OWN_MAX_RETRIES_FORMAT; format++) {
+        rig_begin(&rig);
+        log_limit_format(rig.log, format);
+        const struct message_new items[] = {{.max_retries = 3, .ttl_ms = -1}, {.ttl_ms = -1}};
+        struct enqueued done[2];
+        CHECK(engine_enqueue(rig.engine, rig.now, span_str("q"), items, 2, done) == OK);
+        struct policy policy = queue()->effective.base;
+        CHECK_EQ(policy.max_retries, 3);
+        policy.max_retries = 5;
+        for (struct backlog_update u = {0}; !u.is_done;)
+            CHECK(engine_backlog_update(rig.engine, rig.now, span_str("q"), &policy, &u) == OK);
+        rig_restart(&rig);
+        const struct engine_state *st = &rig.engine->st;
+        const struct slot *own = slot_at(st, slot_find(st, 1)),
+                          *inherited = slot_at(st, slot_find(st, 2));
+        const bool is_stored = format == OWN_MAX_RETRIES_FORMAT;
+        CHECK(own->has_own_max_retries == is_stored && own->max_retries == (is_stored ? 3 : 5));
+        CHECK(!inherited->has_own_max_retries && inherited->max_retries == 5);
+        rig_end(&rig);
+    }
+}
+
 int main(void) {
     RUN(resumes_after_a_restart);
     RUN(resumes_after_a_full_disk);
     RUN(a_second_change_reaches_every_message);
     RUN(a_new_policy_supersedes_it);
     RUN(with_older_nodes_it_must_be_repeated);
+    RUN(a_message_keeps_its_own_limit);
     return check_done();
 }

@@ -81,6 +81,7 @@ static struct message_image any_image(void) {
         .reason = (enum reason)rng_below(&rng, REASON_COUNT),
         .retry_count = (uint8_t)rng_u64(&rng),
         .max_retries = (uint8_t)rng_u64(&rng),
+        .has_own_max_retries = any_bool(),
         .priority = (uint8_t)rng_below(&rng, PRIORITY_MOST + 1),
         .is_retry = any_bool(),
         .deliveries = any32(),
@@ -113,14 +114,14 @@ static struct message_image any_image(void) {
 
 static bool image_equal(const struct message_image *a, const struct message_image *b) {
     return a->state == b->state && a->reason == b->reason && a->retry_count == b->retry_count &&
-           a->max_retries == b->max_retries && a->priority == b->priority &&
-           a->is_retry == b->is_retry && a->deliveries == b->deliveries &&
-           a->updated_at == b->updated_at && a->next_at == b->next_at &&
-           a->expires_at == b->expires_at && a->first_failed_at == b->first_failed_at &&
-           a->is_alone == b->is_alone && a->in_company == b->in_company &&
-           a->is_excused == b->is_excused && a->is_unroutable == b->is_unroutable &&
-           a->is_ordered == b->is_ordered && a->order_key == b->order_key &&
-           a->order_rank == b->order_rank && a->crowd == b->crowd &&
+           a->max_retries == b->max_retries && a->has_own_max_retries == b->has_own_max_retries &&
+           a->priority == b->priority && a->is_retry == b->is_retry &&
+           a->deliveries == b->deliveries && a->updated_at == b->updated_at &&
+           a->next_at == b->next_at && a->expires_at == b->expires_at &&
+           a->first_failed_at == b->first_failed_at && a->is_alone == b->is_alone &&
+           a->in_company == b->in_company && a->is_excused == b->is_excused &&
+           a->is_unroutable == b->is_unroutable && a->is_ordered == b->is_ordered &&
+           a->order_key == b->order_key && a->order_rank == b->order_rank && a->crowd == b->crowd &&
            a->has_letter == b->has_letter && letter_equal(&a->letter, &b->letter);
 }
 
@@ -456,6 +457,8 @@ static void message_round_trip(void) {
         if (!cuts) { /* without its last bytes it is one that has none of these */
             r.is_emptied = any_bool();
             r.origin_id = any_bool() ? any64() : 0;
+            r.source.queue = any_bool();
+            r.source.has_own_max_retries = r.source.queue != 0 && any_bool();
         }
         struct span parts[MESSAGE_SPANS];
         record_message_spans(&r, parts);
@@ -472,6 +475,8 @@ static void message_round_trip(void) {
               s.crowd_key == r.crowd_key);
         CHECK(s.uid.is_set == r.uid.is_set && s.uid.hash.lo == r.uid.hash.lo &&
               s.uid.hash.hi == r.uid.hash.hi && s.uid.home == r.uid.home);
+        CHECK(s.source.queue == r.source.queue &&
+              s.source.has_own_max_retries == r.source.has_own_max_retries);
         CHECK(span_equal(s.origin, r.origin) && span_equal(s.headers, r.headers) &&
               span_equal(s.key, r.key) && span_equal(s.payload, r.payload) &&
               span_equal(s.envelope, r.envelope));
