@@ -43,7 +43,7 @@ def test_only_a_limit_from_the_producer_is_its_own(queue):
     enqueue_both(queue)
     assert limits(queue) == BOTH
     assert FLAG not in queue.enqueue()
-    assert queue.client.post(queue.path + "/messages", {"payload": "x", FLAG: True}).json.get(FLAG) is None
+    assert queue.client.post(queue.path + "/messages", {"payload": "x", FLAG: True}).status == 422
 
 
 def test_each_copy_of_a_topic_has_it(start):
@@ -168,7 +168,7 @@ def test_an_export_of_letters_keeps_it_unless_it_is_for_an_earlier_release(store
     file, target = tmp_path / "letters.ndjson", start(test_clock=False)
     cli(stored, "export", name, "--to", file, *options)
     assert (FLAG in file.read_text()) == (own == OWN)
-    cli(target, "import", name, file)
+    cli(target, "import", file, "--yes")
     assert limits(Client(target).queue(name)) == {"own": own, "inherited": INHERITED}
 
 
@@ -179,7 +179,7 @@ def test_an_export_from_a_backup_keeps_it(stored, start, tmp_path):
     for name in "pending", "dead", "moved.dlq":
         file = tmp_path / f"{name}.ndjson"
         assert run("export", name, "--from", tmp_path / "backup", "--to", file).returncode == 0
-        cli(target, "import", name, file)
+        cli(target, "import", file, "--yes")
     assert limits(Client(target).queue("moved.dlq")) == {"own": IN_DLQ, "inherited": IN_DLQ}
     assert_all_states(target)
 
