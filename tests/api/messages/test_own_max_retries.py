@@ -179,7 +179,7 @@ def test_an_export_from_a_backup_keeps_it(stored, start, tmp_path):
     for name in "pending", "dead", "moved.dlq":
         file = tmp_path / f"{name}.ndjson"
         assert run("export", name, "--from", tmp_path / "backup", "--to", file).returncode == 0
-        cli(target, "import", file, "--yes")
+        cli(target, "import", file, "--queue", name, "--yes")
     assert limits(Client(target).queue("moved.dlq")) == {"own": IN_DLQ, "inherited": IN_DLQ}
     assert_all_states(target)
 
