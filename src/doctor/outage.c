@@ -93,7 +93,7 @@ void outage_advise(const struct doctor_queue *q, struct buf *out) {
             out,
             p.breaker.is_on || doctor_is_protected(q)
                 ? "set retry_rejected: true"
-                : "set protect: true, and retry_rejected: true if rejected messages may run again and are no tasks of Celery or Dramatiq");
+                : "set protect: true; unless the hook of Celery or Dramatiq asks for a retry, a rejected message also needs retry_rejected");
         return;
     }
     const unsigned attempts = attempt_limit_of(&p).count;
