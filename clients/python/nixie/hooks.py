@@ -148,7 +148,7 @@ def celery(app: Any, *, dead_letters: bool = True, reporter: Reporter | None = N
 
 
 def dramatiq(broker: Any, *, reporter: Reporter | None = None) -> None:
-    """Reports the exception of each message that a Dramatiq worker gives up."""
+    """Reports the exception of each message that a Dramatiq worker gives up, and asks for a retry if the failure is not final."""
     from ._dramatiq import ReportErrors
 
     broker.add_middleware(ReportErrors(reporter or _shared))

@@ -156,21 +156,89 @@ def test_dramatiq(program, broker):
     assert [version for _, version in identities(queue)] == ["7"]
 
 
-def test_protect_does_not_retry_what_a_dramatiq_actor_forbids(program, broker):
+DRAMATIQ_ACTORS = """
+import signal, time
+from dramatiq import middleware, results
+from dramatiq.results.backends import StubBackend
+
+def send(name, message_options={}, **options):
+    actor = dramatiq.actor(charge, actor_name=name, **options)
+    actor.send_with_options(args=("bad",), **{"min_backoff": 1, **message_options})
+
+def replace_retries(*replacements):
+    broker.middleware = [each for each in broker.middleware if not isinstance(each, middleware.Retries)] + list(replacements)
+
+dramatiq.actor(lambda *_: None, actor_name="refund")
+"""
+DRAMATIQ_OPTIONS = """
+class Tenants(dramatiq.Middleware):
+    actor_options = {"tenant"}
+
+    def before_process_message(self, broker, message):
+        if message.actor_name == "failed_early":
+            message.fail()
+            raise ValueError
+
+from dramatiq.middleware.asyncio import AsyncIO
+for each in Tenants(), middleware.CurrentMessage(), AsyncIO(), results.Results(backend=StubBackend()):
+    broker.add_middleware(each)
+send("once", max_retries=0)
+send("once_by_message", {"max_retries": 0}, max_retries=1)
+send("throws", throws=Exception)
+send("exhausted", max_retries=1, on_retry_exhausted="refund")
+send("callback", {"on_failure": "refund"}, max_retries=1)
+send("predicate", retry_when=lambda *_: False)
+send("stored", max_retries=1, store_results=True)
+send("unknown_option", max_retries=1, tenant=0)
+send("too_old", {"retries": 2}, max_retries=1, max_age=1)
+send("failed_early", {"min_backoff": 3600_000}, max_retries=1)
+send("ordinary", max_retries=1, max_backoff=10, time_limit=60_000, max_age=600_000, throws=KeyError, on_success="refund", priority=1)
+piped = dramatiq.actor(charge, actor_name="piped", max_retries=1, min_backoff=1)
+(piped.message("bad") | bill.message()).run()
+broker.enqueue(bill.message().copy(actor_name="unknown_actor"))
+time.sleep(0.01)
+"""
+
+
+def run_actors(program, broker, code, count):
+    """Returns the worker, and the actors of the messages that are dead and of those that Nixie will retry."""
     queue = broker.client.queue("default")
     queue.put(protect=True, backoff={"kind": "fixed", "base_seconds": 3600})
-    main = """
-dramatiq.actor(lambda *_: None, actor_name="refund")
-for name, options in {"once": {"max_retries": 0}, "throws": {"throws": Exception}, "ordinary": {"max_retries": 1},
-                      "exhausted": {"max_retries": 1, "on_retry_exhausted": "refund"}}.items():
-    dramatiq.actor(charge, actor_name=name, min_backoff=1, **options).send("bad")
-dramatiq.Worker(broker).start()
-import signal
-signal.pause()
-"""
-    worker = program(PATIENT + samples("hooks.md#dramatiq")[0] + main, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url)
-    worker.until(lambda: len(queue.letters()) == 3 and queue.info().get("retrying") == 1, queue.info)
-    assert sorted(json.loads(letter["payload"])["actor_name"] for letter in queue.letters()) == ["exhausted", "once", "throws"]
+    source = PATIENT + samples("hooks.md#dramatiq")[0] + DRAMATIQ_ACTORS + code + "\ndramatiq.Worker(broker).start()\nsignal.pause()\n"
+    worker = program(source, broker, packages("libraries/python/tasks"), AMQP_URL=broker.amqp_url)
+    worker.until(lambda: len(queue.letters()) + queue.info().get("retrying", 0) == count, queue.info)
+    retried = [message for message in queue.all(status="pending") if message["last_error"]]
+    return worker, *({json.loads(message["payload"])["actor_name"] for message in messages} for messages in (queue.letters(), retried))
+
+
+@pytest.mark.parametrize("setup", ["", "nixie._reporter.Sender.send = lambda *_: None"], ids=["reported", "unreported"])
+def test_only_ordinary_failures_of_dramatiq_are_retried(program, broker, setup):
+    worker, _, retried = run_actors(program, broker, setup + DRAMATIQ_OPTIONS, 13)
+    assert retried == {"ordinary", "piped", "unknown_actor"} and "retry_rejected" not in worker.output.read_text()
+
+
+@pytest.mark.parametrize("code, reason", [
+    ("replace_retries()", "the missing Retries middleware"),
+    ("replace_retries(middleware.Retries(max_retries=0))", "max_retries=0"),
+    ("replace_retries(middleware.Retries(retry_when=lambda *_: False))", "the option retry_when"),
+    ("replace_retries(type('Own', (middleware.Retries,), {'after_process_message': lambda _, b, message, **k: message.fail()})())",
+     "the middleware __main__.Own"),
+    ("broker.add_middleware(type('Own', (dramatiq.Middleware,), {'after_nack': lambda *_: None})())", "the middleware __main__.Own"),
+    ("broker.add_middleware(results.Results(backend=StubBackend(), store_results=True))", "the option store_results")])
+def test_a_dramatiq_worker_says_that_every_failure_is_final(program, broker, code, reason):
+    """Without Retries, Dramatiq acknowledges a failed message unless something marks it."""
+    worker, dead, _ = run_actors(program, broker, code + """
+class Fail(dramatiq.Middleware):
+    def before_process_message(self, broker, message):
+        message.fail()
+        raise ValueError
+
+if not any(isinstance(each, middleware.Retries) for each in broker.middleware):
+    broker.add_middleware(Fail())
+del broker.actors["bill"]
+send("ordinary", {"retries": 20})""", 1)
+    [line] = [line for line in worker.output.read_text().splitlines() if "retry_rejected" in line]
+    assert dead == {"ordinary"} and f"{reason} (all tasks)" in line
 
 
 def test_a_redriven_dramatiq_message_gets_all_its_retries(program, broker):
