@@ -23,17 +23,17 @@ from kombu.compression import compress  # type: ignore[import]
 from ._application import package_of_handler
 from ._arguments import UID_HEADER
 from ._celery_chords import prepare_rerun
-from ._celery_final import is_final, reject_with_nack
+from ._celery_final import ask_for_retry, error_types, final_reason, is_final, make_rejections_final
 from ._celery_pool import disable_solo_heartbeats, keep_running_jobs, reconnect_after_ack_timeout, restore_prefetch_in_loop, settle_fatal_errors
 from ._celery_settings import acks_on, override_settings, override_tasks
 from ._celery_sqs import keep_rejected_tasks, survive_sqs_outages
 from ._errors import describe
-from ._final_note import with_note
+from ._final_note import FINAL_NACK, log_final_tasks, with_note
 from ._reporter import Reporter
 
 log = logging.getLogger("nixie")
 
-LATE_ACK_PROPERTIES = "x-nixie-no-ack-timeout", "x-nixie-crash-limit", "x-nixie-final-nack"
+LATE_ACK_PROPERTIES = "x-nixie-no-ack-timeout", "x-nixie-crash-limit"
 REPORT_ID = "nixie_report_id"  # in the properties of a request, which reach the pool process
 
 
@@ -45,14 +45,16 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
         def __init__(self, consumer: Any, **_: Any) -> None:
             """Runs before the pool forks, so that all processes report under the name of the worker's connection."""
             nonlocal reporter
-            properties: dict[str, Any] = dict.fromkeys(LATE_ACK_PROPERTIES, dead_letters)
+            properties: dict[str, Any] = dict.fromkeys(LATE_ACK_PROPERTIES, dead_letters) | {FINAL_NACK: True}
             properties |= reporter._amqp_properties(app.conf.broker_transport_options.get("client_properties"))
             reporter = reporter._renamed(properties["connection_name"])
             set_client_properties(consumer, properties)
+            make_rejections_final()
             survive_sqs_outages(consumer)
             consumer.on_unknown_task = partial(on_unknown_task, consumer.on_unknown_task)
             if dead_letters:
                 override_tasks(app)
+                log_final_tasks({name: final_reason(task) for name, task in app.tasks.items() if not name.startswith("celery.")})
                 keep_running_jobs(consumer)
                 keep_rejected_tasks(consumer)
                 disable_solo_heartbeats(consumer)
@@ -60,7 +62,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
                 reconnect_after_ack_timeout(consumer, is_time_limit=properties["x-nixie-no-ack-timeout"])
 
     def is_expected(task: Any, error_type: type) -> bool:
-        throws: Any = task.throws if isinstance(task.throws, type) else tuple(task.throws or ())
+        throws = error_types(task.throws)
         return dead_letters and ack_throws and issubclass(error_type, throws) and not issubclass(error_type, TaskPredicate)
 
     def on_prerun(task: Any, **_: Any) -> None:
@@ -93,12 +95,19 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
                    error=text, detail="", fingerprint=text)
         except Exception:
             log.exception("cannot report an unregistered task")
+        if dead_letters:
+            ask_for_retry(message)  # nothing has run, and another worker may have the task
         return original(body, message, error)
 
-    def mark_if_final(request: Any, error: Any) -> bool:
-        final = is_final(request.task, vars(request._context), error)
-        if final and dead_letters:
-            reject_with_nack(request.message)
+    def classify(request: Any, error: Any) -> bool:
+        """Returns whether the failure is final. Without this call, the rejection is."""
+        try:
+            final = is_final(request.task, vars(request._context), error)
+        except Exception:  # the task must still be settled
+            log.exception("cannot classify the failure of task %s", request.id)
+            return True
+        if dead_letters and not final:
+            ask_for_retry(request.message)
         return final
 
     def on_pool_failure(request: Any, error: Any) -> None:
@@ -107,7 +116,7 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
         try:
             trace = task_trace(request.task, error)
             report(request.task, request.id, request.request_dict, error,
-                   detail=with_note(trace) if mark_if_final(request, error) else trace)
+                   detail=with_note(trace) if classify(request, error) else trace)
             if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on(request.task, "timeout"):
                 request.reject(requeue=False)  # recent versions would requeue it without a limit
         except Exception:
@@ -121,8 +130,8 @@ def install(app: Any, dead_letters: bool, reporter: Reporter, *, ack_throws: boo
                 on_pool_failure(request, unwrap(info.exception))
             elif is_expected(request.task, info.type):
                 request.acknowledge()
-            else:
-                mark_if_final(request, as_raised(info.exception))
+            elif not info.internal:  # after an error of Celery's own, the task may even have succeeded
+                classify(request, as_raised(info.exception))
             return original_on_failure(info, *args, **kwargs)
 
         def on_timeout(soft: bool, timeout: float) -> Any:

@@ -82,7 +82,7 @@ class ReportErrors(Middleware):  # type: ignore[misc]
     def before_worker_boot(self, broker: Any, _worker: Any) -> None:
         if nodes := getattr(broker, "parameters", None):  # pika's
             for node in nodes if isinstance(nodes, list) else [nodes]:
-                node.client_properties = {FINAL_NACK: True} | self._reporter._amqp_properties(node.client_properties)
+                node.client_properties = self._reporter._amqp_properties({FINAL_NACK: True, **(node.client_properties or {})})
                 self._reporter = self._reporter._renamed(node.client_properties["connection_name"])
             broker.consume = partial(consume_with_retries, broker.consume)
         log_final_tasks({name: final_reason(broker, options_of(broker, actor)) for name, actor in broker.actors.items()})

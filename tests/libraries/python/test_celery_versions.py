@@ -210,6 +210,17 @@ bill.delay("bad"), bill.delay("good")""")
 
 
 @every_version
+def test_the_hook_knows_the_options_that_celery_sets_itself(celery_worker, tasks):
+    tasks.put(protect=True, backoff={"kind": "fixed", "base_seconds": 3600})
+    worker = celery_worker("""
+app.task(charge, name="retried", autoretry_for=[Exception], max_retries=1, default_retry_delay=0).delay("bad")
+(bill.si("bad") | bill.si("good")).delay(), slow.apply_async([".", "bad"], link_error=bill.si("good"))""", pool="solo")
+    wait_for_counts(worker, tasks, succeeded=2, dead=1)
+    worker.wait_for(lambda: tasks.info().get("retrying") == 2)
+    assert [letter["headers"]["task"] for letter in tasks.letters()] == ["slow"]
+
+
+@every_version
 def test_the_time_limit_of_the_queue_frees_the_only_process(celery_worker, broker, tasks):
     """The hung task starts late, so it has not reached the limit when the server closes the channel."""
     tasks.put(max_attempt_seconds=3, max_retries=1)
