@@ -3,7 +3,8 @@ import inspect
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-import amqp  # type: ignore[import]
+from amqp.channel import Channel  # type: ignore[import]
+from amqp.spec import Basic  # type: ignore[import]
 from celery import signals  # type: ignore[import]
 from celery.app.task import Context, Task  # type: ignore[import]
 from celery.exceptions import Reject, WorkerLostError  # type: ignore[import]
@@ -89,8 +90,8 @@ def make_rejections_final() -> None:
     """Affects only the connections with `FINAL_NACK`, but all their consumers. py-amqp has no method for `basic.nack`."""
     def basic_reject(channel: Any, delivery_tag: int, requeue: bool) -> Any:
         if requeue or isinstance(delivery_tag, RetryTag) or not getattr(channel.connection, "client_properties", {}).get(FINAL_NACK):
-            return amqp.Channel.basic_reject(channel, delivery_tag, requeue)
-        return channel.send_method(amqp.spec.Basic.Nack, "Lbb", (delivery_tag, False, False))
+            return Channel.basic_reject(channel, delivery_tag, requeue)
+        return channel.send_method(Basic.Nack, "Lbb", (delivery_tag, False, False))
 
     pyamqp.Channel.basic_reject = basic_reject
 
