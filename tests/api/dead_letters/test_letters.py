@@ -40,7 +40,7 @@ def test_every_member_of_a_dead_letter(queue):
         "id": m["id"], "queue": queue.name, "payload": "x", "status": "dead", "retry_count": 2, "max_retries": 2,
         "retry_after": None, "last_error": "two", "created_at": T0, "updated_at": at(5), "properties": None, "headers": {"traceparent": TRACEPARENT},
         "key": "k", "priority": 3, "deliveries": 2, "error_class": "Timeout", "detail": "D", "reason": "max_retries",
-        "died_at": at(5), "death": death}
+        "died_at": at(5), "death": death, "has_own_max_retries": True}
     assert death == {
         "dead_seq": death["dead_seq"], "by": "system", "died_at": at(5), "first_failed_at": at(1), "last_failed_at": at(5),
         "first_enqueued_at": T0, "expires_at": None, "origin": {"queue": queue.name, "id": m["id"]}, "redrive_count": 0,
