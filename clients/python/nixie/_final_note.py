@@ -11,7 +11,7 @@ from ._errors import cut_middle
 log = logging.getLogger("nixie")
 
 FINAL_NACK = "x-nixie-final-nack"
-NOTE = "The task has declared this failure final.\n"  # the same text is in src/model/dialect/workflow.c
+NOTE = "The task has declared this failure final.\n"  # the same text is in src/model/dialect/failed_task.c
 TRACE_BYTES_MAX = 31 * 1024  # the server shortens a trace above 32 KiB, and might drop the note
 
 
