@@ -129,3 +129,18 @@ def test_a_shorter_open_period_applies_immediately(world):
     queue.put(breaker={"open_seconds": 10})
     world.wait(10)
     assert queue.claim()
+
+
+def test_a_job_from_before_a_restart_is_no_probe(world):
+    queue = world.queue(lease_seconds=600, breaker={"min_outcomes": 5, "open_seconds": 10})
+    queue.enqueue("long")
+    long = queue.claim()
+    world.wait(5)
+    world.restart()
+    queue.batch([{"payload": "short"}] * 20)
+    while message := queue.claim():
+        queue.fail(message, error_class="ConnectionError")
+    world.wait(12)
+    queue.extend(long)
+    queue.succeed(long)
+    assert queue.info()["breaker"]["state"] == "half_open"
