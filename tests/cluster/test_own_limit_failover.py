@@ -9,7 +9,7 @@ def test_own_max_retries_survives_a_failover(new_cluster):
     first = cluster.start().leader()
     client = Client(first, timeout=90)
     eventually(lambda: client.queue("probe").enqueue(max_retries=3).get("has_own_max_retries"))  # once all nodes announced their format
-    own, inherited = client.queue("payouts").batch([{"payload": "x", "max_retries": 3}, {"payload": "x"}])
+    own, inherited = client.queue("payouts").enqueue(max_retries=3), client.queue("payouts").enqueue()
 
     first.kill()
     queue = Client(cluster.wait_for_leader(other_than=first), timeout=90).queue("payouts")
