@@ -94,44 +94,48 @@ def test_a_message_that_was_republished_and_rejected_is_not_retried_twice(channe
     assert (orders.info()["breaker"]["state"], orders.counts()["pending"]) == ("open", 1)
 
 
-def celery_task(group="g", **links):
-    return {"body": json.dumps([[], {}, {"chord": None, "chain": None} | links]), "task": "price", "id": "1", "group": group}
-
-
-CALLBACK = {"task": "invoice"}
-MEMBER = {"options": {"chord": CALLBACK}}
-
-
-@pytest.mark.parametrize("task, policy, requeue, status", [
-    (celery_task(chord=CALLBACK), {}, False, "dead"),
-    (celery_task(None, chain=[MEMBER, {"options": {}}]), {}, False, "dead"),
-    (celery_task(None, chain=[{"subtask_type": "chord", "kwargs": {"body": MEMBER}}]), {}, False, "dead"),
-    (celery_task() | {"body": "pickled"}, {}, False, "dead"),
-    ({"body": json.dumps({"task": "price", "taskset": "g", "chord": CALLBACK})}, {}, False, "dead"),
-    (celery_task(chord=CALLBACK), {}, True, "pending"),
-    (celery_task(chord=CALLBACK), {"retry_rejected": True}, False, "pending"),
-    (celery_task(), {}, False, "pending"),
-    (celery_task(None, chain=[{"options": {}}]), {}, False, "pending"),
-], ids=["member", "chain in a chord", "nested chord", "pickle", "protocol 1", "requeued", "explicit", "group", "chain"])
-def test_protect_does_not_retry_a_task_that_has_failed_its_chord(channel, orders, task, policy, requeue, status):
-    orders.put(protect=True, backoff={"kind": "fixed", "base_seconds": 3600}, **policy)
-    publish(channel, orders.name, **task)
-    assert reject_all(channel, orders, requeue, "Timeout") == 1
-    assert [message["status"] for message in orders.all()] == [status]
-
-
 @pytest.mark.parametrize("has_exchange", [False, True])
-@pytest.mark.parametrize("change", [{}, {"error_class": "Timeout"}, {"requeue": True}, {"final_rejections": False}, {"retry_rejected": True},
-                                    {"headers": {"task": "bill", "id": "1", "argsrepr": "()"}}], ids=str)
-def test_only_a_rejection_without_a_hook_is_final(channel, orders, has_exchange, change):
+@pytest.mark.parametrize("change, is_retried", [
+    ({}, False), ({"error_class": "Timeout"}, False), ({"headers": {"task": "bill", "id": "1", "argsrepr": "()"}}, False),
+    ({"error_class": "Timeout", "rules": [{"error": "Timeout", "action": "release"}]}, False),
+    ({"requeue": True}, True), ({"retry_rejected": True}, True)], ids=str)
+def test_a_rejection_is_final_whatever_was_reported(channel, orders, has_exchange, change, is_retried):
     work = orders.client.queue(f"{orders.name}.work")
     route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": orders.name}
     channel.queue_declare(work.name, durable=True, arguments=route if has_exchange else None)
-    work.put(protect=True, final_rejections=change.get("final_rejections", True), retry_rejected=change.get("retry_rejected"),
+    work.put(protect=True, retry_rejected=change.get("retry_rejected"), rules=change.get("rules"),
              backoff={"kind": "fixed", "base_seconds": 3600, "jitter": "none"})
     publish(channel, work.name, **change.get("headers", {}))
     assert reject_all(channel, work, change.get("requeue", False), change.get("error_class")) == 1
-    assert (work.counts()["pending"], work.info()["dead_letters"]) == ((1, 0) if change else (0, 1))
+    assert (work.counts()["pending"], work.info()["dead_letters"]) == ((1, 0) if is_retried else (0, 1))
+
+
+@pytest.mark.parametrize("error_class", [None, "Timeout"])
+def test_final_rejections_open_a_declared_breaker(channel, orders, error_class):
+    orders.put(protect=True, breaker=BREAKER)
+    for _ in range(5):
+        publish(channel, orders.name)
+    assert reject_all(channel, orders, error_class=error_class) == 2
+    assert (orders.counts()["dead"], orders.counts()["pending"]) == (2, 3)
+
+
+def test_the_doctor_names_a_dramatiq_hook_that_asks_for_no_retry(channel, orders):
+    def advice():
+        return [finding["fix"] for finding in orders.client.get(f"/doctor?queue={orders.name}").json["findings"] if finding["code"] == "D04"]
+    orders.put(protect=True)
+    publish(channel, orders.name, **dramatiq())
+    assert (reject_all(channel, orders), advice()) == (1, [])
+    publish(channel, orders.name, **dramatiq())
+    assert (reject_all(channel, orders, error_class="Timeout"), advice()) == (1, ["upgrade the Python library in the workers"])
+    orders.put(protect=True, retry_rejected=True)
+    assert advice() == []
+
+
+def test_final_rejections_accepts_only_true_and_is_not_stored(orders):
+    orders.put(final_rejections=True)
+    assert "final_rejections" not in orders.info()["policy"]
+    refusal = orders.client.put(orders.path, {"final_rejections": False})
+    assert refusal.status == 400 and "retry_rejected" in refusal.json["errors"][0]["message"]
 
 
 def test_a_requeue_before_a_final_rejection_makes_no_second_cause(channel, orders):
@@ -140,7 +144,7 @@ def test_a_requeue_before_a_final_rejection_makes_no_second_cause(channel, order
         if method := channel.basic_get(orders.name)[0]:
             channel.basic_reject(method.delivery_tag, requeue=False)
         return orders.counts()["dead"] == 2
-    orders.put(protect=True, final_rejections=True, backoff=NO_BACKOFF)
+    orders.put(protect=True, backoff=NO_BACKOFF)
     for _ in range(2):
         publish(channel, orders.name)
     channel.basic_reject(channel.basic_get(orders.name)[0].delivery_tag, requeue=True)

@@ -59,7 +59,7 @@ class Amqp:
         arguments = amqp_raw.table([("x-delivery-limit", b"I" + struct.pack(">i", attempts - 1))])
         connection.send(amqp_raw.queue_declare(1, QUEUE, arguments, bits=2)).method(50, 11)  # durable
         connection.s.close()
-        request(client, QUEUE, "PATCH", "", {"max_retries": attempts})
+        request(client, QUEUE, "PATCH", "", {"max_retries": attempts, "retry_rejected": True})
 
     def __init__(self, server, _name, _version, slots):
         self.connection = amqp_raw.AmqpRaw(server, timeout=120).login().channel().channel(2)

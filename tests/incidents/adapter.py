@@ -23,6 +23,7 @@ class Adapter(abc.ABC):
     has_three_deliveries = False  # as its delivery limit
     allows_false_clock = True
     server_flags = ()
+    protect_settings = {}  # what its queue needs besides `protect`
     requirements, variant = None, ""  # the folder in tests/ whose requirements{variant}.txt pins the consumer's Python packages
     retry_seconds = 2  # from a message's first failure to its last
     republished_retries = 0  # the consumer's own retries of a timeout, each of which is a new message

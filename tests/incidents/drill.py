@@ -148,6 +148,8 @@ class Drill:
         self.cli("queues", name, "--put", "-", stdin=json.dumps(policy).encode())
 
     def configure(self, queue=None, **policy):
+        if policy.get("protect"):
+            policy |= self.adapter.protect_settings
         if "alerts" in policy:
             policy["alerts"] = [*policy["alerts"], self.page_alert]
         self.cli("queues", queue or self.adapter.queue, "--yes", *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))

@@ -51,7 +51,7 @@ CONSUMER_SETUP = {
     "go": ("None", {2: TIME_LIMIT, 4: "A panic, or an error with a [stack](../../docs/workers/go.md#causes), to name the function"}),
     "java": ("None", {2: TIME_LIMIT}),
     "celery": ("The hook", {2: "Celery's `--time-limit`, and the prefork pool", 17: "`x-delivery-limit`; Celery's own retries are new messages"}),
-    "pika": ("The hook, and `x-delivery-limit`", {2: "`consumer-timeout`, reconnecting, and spare threads"}),
+    "pika": ("The hook, `x-delivery-limit`, and with `protect` also `retry_rejected`", {2: "`consumer-timeout`, reconnecting, and spare threads"}),
     "boto3": ("The hook, and a redrive policy", {2: "`VisibilityTimeout`, and spare threads"}),
     "pubsub": ("The hook, and a dead-letter policy", {2: f"{TIME_LIMIT}, and spare threads"}),
     "servicebus": ("The hook, and `MaxDeliveryCount`", {2: "`LockDuration` without lock renewal, and spare threads"}),

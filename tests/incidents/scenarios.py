@@ -107,13 +107,14 @@ def hang(drill):
 
 
 def follow_outage_advice(drill):
-    """Applies the first alternative of each fix, such as "set protect: true, or ...". That one setting must suffice."""
+    """Applies the first alternative of each fix, such as "set protect: true, or ...". That and what it names for rejections must suffice."""
     queue = drill.adapter.queue
     doctor = drill.cli("doctor", queue, check=False)
     assert doctor.returncode in (0, 10, 11), doctor.stderr
     advice = {option for finding in doctor.rows if "outage" in finding["fact"] for option in alternatives(finding["fix"])[0]}
     drill.expect("advises-protect", advice == {"--set=protect=true"}, doctor.stdout)
-    drill.cli("queues", queue, *advice)
+    drill.expect("advises-the-rest", all(name in doctor.stdout for name in drill.adapter.protect_settings), doctor.stdout)
+    drill.configure(protect=True)
 
 
 def stage_outage(drill):

@@ -58,9 +58,11 @@ def servicebus(node, queue, _storage):
     node.call("PUT", f"/queues/{queue}", {"protocols": {"servicebus": {}}, "backoff": {"kind": "fixed", "base_seconds": 0}})
 
 
-def advice(node, queue):
+def advice(node, queue, rejects=False):
     found = node.call("GET", f"/doctor?queue={queue}")["findings"]
-    return [option for finding in found if finding["code"] == "D04" for option in alternatives(finding["fix"])]
+    fixes = [finding["fix"] for finding in found if finding["code"] == "D04"]
+    more = ["--set=retry_rejected=true"] * (rejects and any("also needs retry_rejected" in fix for fix in fixes))
+    return [option + more for fix in fixes for option in alternatives(fix)]
 
 
 @pytest.mark.parametrize("consumer, create", [
@@ -75,7 +77,7 @@ def test_following_the_advice_saves_the_messages(node, consumer, create, monkeyp
         create(node, name, name + "-dlq")
         return name
 
-    worker, options = node.adapter(consumer), advice(node, new_queue())
+    worker, options = node.adapter(consumer), advice(node, new_queue(), issubclass(consumer, Rejecting))
     assert options
     for option in options:
         queue = new_queue()

@@ -14,6 +14,7 @@ def route_to(queue):
 
 class Consumer(Adapter):
     dead_letter_queue = "orders.dead"
+    protect_settings = {"retry_rejected": True}
 
     def set_up(self):
         self.variables["AMQP_URL"] = self.drill.amqp_url

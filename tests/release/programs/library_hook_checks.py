@@ -115,14 +115,20 @@ def amqp_consumer(trial):
 
 
 @check(*AMQP_CONSUMERS, variant="protect")
-def protected_amqp_consumer(trial):
+def protected_amqp_consumer(trial, **policy):
     """The manual promises that `protect` retries the message that such a consumer rejects."""
     start, name, succeeded = AMQP_CONSUMERS[trial.sample]
-    queue = trial.queue(name, protect=True, backoff={"kind": "fixed", "base_seconds": 3600})
+    queue = trial.queue(name, protect=True, backoff={"kind": "fixed", "base_seconds": 3600}, **policy)
     program = start(trial)
     program.until(lambda: queue.letters() or [m for m in queue.all(status="pending") if m["last_error"]], queue.counts)
     assert not queue.letters()
     expect(program, queue, succeeded)
+
+
+@check(*(sample for sample in AMQP_CONSUMERS if "celery" not in sample), variant="retry_rejected")
+def upgraded_amqp_consumer(trial):
+    """The changelog's upgrade step restores those retries."""
+    protected_amqp_consumer(trial, retry_rejected=True)
 
 
 @check("workers/hooks#pubsub-sdk.python")
