@@ -209,8 +209,8 @@ enum breaker_change breaker_note_end(struct breaker *b, const struct breaker_fac
                                                                               : BREAKER_STAYS;
     if (!gate_is_current(&b->gate, end->delivery->claimed_at))
         return BREAKER_STAYS;
-    if (b->gate.state == GATE_PROBING) /* a delivery from before the server's start is no probe */
-        return end->delivery->is_known ? note_probe(b, f, end, result) : BREAKER_STAYS;
+    if (b->gate.state == GATE_PROBING)
+        return note_probe(b, f, end, result);
     if (result == DELIVERY_RETURNED || !f->policy->base.breaker.is_on)
         return BREAKER_STAYS;
     if (result == DELIVERY_FAILED)

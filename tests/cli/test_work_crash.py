@@ -3,7 +3,7 @@ from clitools import wait_until
 
 
 def test_only_the_poison_is_dead(cli):
-    cli.policy(max_retries=1, backoff={"kind": "fixed", "base_seconds": 0})
+    cli.policy(max_retries=2, backoff={"kind": "fixed", "base_seconds": 0})
     messages = cli.put("a", "poison", "b")
     arguments = "-j", 3, "--lease", 3, "--", "sh", "-c", 'sleep 0.3; [ "$(cat)" = poison ] && kill -9 $PPID; sleep 0.5'
     cli.work(*arguments)

@@ -28,6 +28,7 @@ class Message:
         self.status, self.retry_count, self.deliveries = "pending", 0, 0
         self.error = self.error_class = self.reason = self.died = self.lease = self.lease_end = self.done = None
         self.redrives, self.gone, self.why = 0, None, None
+        self.has_exact_limit = False
         self.alone = False    # it is handed out alone
         self.company = False  # it was not the only one of its claim
         self.story = []
@@ -101,8 +102,8 @@ class Queue:
         m.alone = False
 
     def _lease_expired(self, m, now):
-        """Near its limit it goes alone the next time; in company it does not die of it."""
-        if m.company and m.retry_count + 1 >= m.max_retries:
+        """Near its limit it goes alone the next time; in company it does not die of it, unless its limit is exact."""
+        if m.company and not m.has_exact_limit and m.retry_count + 1 >= m.max_retries:
             self._note_failure(m, now, "lease_expired", None)
             self._back(m, now, None)
             m.alone = True
@@ -159,6 +160,7 @@ class Queue:
         m = Message(mid, now, item["payload"], item.get("max_retries", self.setting("max_retries", 3)), item.get("priority", 0),
                     now + delay if delay else None, item.get("ttl_seconds", self.setting("ttl_seconds", None)),
                     item.get("idempotency_key"))
+        m.has_exact_limit = "max_retries" in item or m.max_retries == 1
         if delay and m.expires is not None and m.expires <= m.available:
             m.expires += delay  # it begins when somebody can take it
         self.messages[mid] = m

@@ -14,6 +14,18 @@ struct meaning {
     bool is_probe;    /* it gets no backoff */
 };
 
+/* `of_rule` is 0 if no rule has a limit. */
+static uint8_t retry_limit(const struct model_message *x, uint8_t of_rule) {
+    return of_rule == 0 || (x->has_own_max_retries && x->max_retries < of_rule) ? x->max_retries
+                                                                                : of_rule;
+}
+
+static bool has_exact_limit(const struct model *m, const struct model_message *x,
+                            const struct meaning *v) {
+    return x->has_own_max_retries || v->max_retries == 1 ||
+           m->queues[x->queue].policy.deliveries_max == 1;
+}
+
 static bool breaker_counts(const struct model_queue *q, uint32_t tag) {
     return pattern_takes(q->texts.breaker_error, tag) ||
            (tag == MODEL_LEASE_TAG && q->breaker != BREAKER_CLOSED);
@@ -61,11 +73,10 @@ static struct meaning judge(struct run *r, const struct model_message *x, uint32
         v.is_seen = v.opens = true;
     } else {
         v.is_seen = breaker_counts(q, tag);
-        if (rule.max_retries)
-            v.max_retries = rule.max_retries;
+        v.max_retries = retry_limit(x, rule.max_retries);
         if (rule.has_backoff)
             v.backoff = rule.backoff;
-        if (v.is_seen && costs_nothing(r, x)) {
+        if (v.is_seen && !has_exact_limit(r->m, x, &v) && costs_nothing(r, x)) {
             v.what = FREE;
             v.delay_ms = 0;
         }
@@ -138,7 +149,8 @@ bool is_at_delivery_limit(const struct model *m, const struct model_message *x) 
 /* It costs an attempt: for what it dies then, REASON_NONE when it does not. */
 static enum reason count_failure(const struct model *m, struct model_message *x,
                                  const struct meaning *v, bool is_expiry, bool was_in_company) {
-    bool is_spent = is_at_delivery_limit(m, x), is_spared = is_expiry && was_in_company;
+    bool is_spent = is_at_delivery_limit(m, x),
+         is_spared = is_expiry && was_in_company && !has_exact_limit(m, x, v);
     bool is_last = x->retry_count + 1 >= v->max_retries || is_spent;
     /* Whoever was claimed with others does not die of a lease that ran out: it goes once more, alone, if it may. */
     if (is_last && is_spared && !is_spent) {
@@ -160,7 +172,7 @@ bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message
     struct meaning v = {.max_retries = x->max_retries, .backoff = q->policy.backoff};
     struct rule rule;
     if (rule_for(q->texts.rules, MODEL_LEASE_TAG, &rule)) {
-        v.max_retries = rule.max_retries ? rule.max_retries : v.max_retries;
+        v.max_retries = retry_limit(x, rule.max_retries);
         v.backoff = rule.has_backoff ? rule.backoff : v.backoff;
     }
     struct model_message then = *x;

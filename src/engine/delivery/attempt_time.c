@@ -15,7 +15,7 @@ enum {
     EXAMINED_MAX = 64,
 };
 
-static int64_t claimed_at(struct engine *e, const struct slot *s) {
+int64_t attempt_claimed_at(struct engine *e, const struct slot *s) {
     const int64_t at = read_claim(e, slot_extra(&e->st, s)->history, &e->cause).at;
     return at != 0 ? at : (int64_t)s->updated_at; /* the history may be damaged */
 }
@@ -23,7 +23,7 @@ static int64_t claimed_at(struct engine *e, const struct slot *s) {
 static int64_t deadline_of(struct engine *e, const struct slot *s, bool has_grace) {
     const int64_t max_ms =
         effective_lease_total_ms(&queue_at(&e->st, s->queue)->effective, has_grace);
-    return max_ms > 0 ? claimed_at(e, s) + max_ms : TIME_NEVER;
+    return max_ms > 0 ? attempt_claimed_at(e, s) + max_ms : TIME_NEVER;
 }
 
 int64_t attempt_deadline(struct engine *e, const struct slot *s) {
@@ -49,7 +49,7 @@ void attempt_restart(struct engine *e, const struct slot *s, int64_t now) {
 }
 
 int64_t attempt_elapsed_ms(struct engine *e, const struct slot *s, int64_t now) {
-    return now - (s->was_extended ? claimed_at(e, s) : (int64_t)s->updated_at);
+    return now - (s->was_extended ? attempt_claimed_at(e, s) : (int64_t)s->updated_at);
 }
 
 bool attempt_predates_start(const struct engine *e, const struct slot *s) {
@@ -59,7 +59,7 @@ bool attempt_predates_start(const struct engine *e, const struct slot *s) {
 void attempt_note_extension(struct engine *e, struct slot *s, int64_t now) {
     if (attempt_predates_start(e, s)) {
         struct health_evidence *ev = &guard_of(queue_at(&e->st, s->queue))->health;
-        const int64_t at = claimed_at(e, s);
+        const int64_t at = attempt_claimed_at(e, s);
         ev->delivered_at = MAX(ev->delivered_at, at);
     }
     if (now - (int64_t)s->updated_at >= RECEIPT_MS)

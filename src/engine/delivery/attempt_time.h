@@ -14,6 +14,8 @@ static inline int64_t attempt_first_lease_ms(const struct queue *q, const struct
     return max_ms > 0 && lease_ms > max_ms ? max_ms : lease_ms;
 }
 
+/* The time of the claim of its last delivery, from its history. */
+int64_t attempt_claimed_at(struct engine *e, const struct slot *s);
 /* The latest end of the lease of the message's last delivery, or TIME_NEVER. */
 int64_t attempt_deadline(struct engine *e, const struct slot *s);
 /* For a delivery whose timer is due: true if it lasted until the time limit. */

@@ -110,9 +110,10 @@ struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int6
     if (s->is_resent || x->retry_count > 0 || (x->first_failed_at && !x->letter))
         end.repeated_since = MAX(x->first_failed_at, 1);
     end.delivery = delivery_need(&e->st, s);
-    if (!end.delivery->is_known &&
-        s->state == STATE_PROCESSING) /* it may have been extended since */
-        end.delivery->claimed_at = now - attempt_elapsed_ms(e, s, now);
+    /* After a restart, the time of the message's last change may be that of an extension. An old job must not pass for a probe. */
+    if (!end.delivery->is_known && s->state == STATE_PROCESSING &&
+        (s->was_extended || q->breaker != BREAKER_CLOSED))
+        end.delivery->claimed_at = attempt_claimed_at(e, s);
     end.is_ordered = result == DELIVERY_FAILED && !s->is_resent && slot_is_ordered(&e->st, s);
     /* A name is read now and not at the claim, because a worker may prefetch many tasks before the first one fails. */
     if (watches_tasks(q, now) && result == DELIVERY_SUCCEEDED && end.delivery->key == 0 &&

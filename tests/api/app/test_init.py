@@ -47,7 +47,7 @@ def test_the_file_has_the_recommended_lines_with_comments(tmp_path: pathlib.Path
     runbook.run_commands(f"umask 0; nixie init ./new/nixie/ {' '.join(RECEIVERS)}", cwd=tmp_path)
     assert written_settings(folder / "nixie.conf") == {
         "data": f"{folder}/data", "require-data": "true", "token-file": f"{folder}/token",
-        "default.protect": "true", "default.final_rejections": "true", "default.max_retries": "8", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
+        "default.protect": "true", "default.max_retries": "8", "pager": RECEIVERS[1], "chat": RECEIVERS[3]}
     text = (folder / "nixie.conf").read_text()
     assert all(paragraph.startswith("# ") for paragraph in text.split("\n\n"))
     assert "runs at least eight times" in text and "\n#backup-interval = 1h\n" in text
@@ -140,7 +140,7 @@ def test_following_the_list_upgrades_an_older_file(tmp_path: pathlib.Path) -> No
                 for comments, name in re.findall(r"((?:^# .*\n)+)(\S+) = ", printed, re.MULTILINE)}
     alerts = [("alerts-default", "5"), ("alerts-server", "6")]
     assert replaced == {"require-data": [], "default.protect": [("protect", "3")], "default.max_retries": [],
-                        "default.final_rejections": [], "pager": alerts, "chat": alerts}
+                        "pager": alerts, "chat": alerts}
     conf.write_text("\n".join([*old[:2], old[6], *re.findall(r"^\S+ = .*", printed, re.MULTILINE)]))
     runbook.run_commands(*printed_commands(printed))
     assert "No recommended line is missing" in init(tmp_path)

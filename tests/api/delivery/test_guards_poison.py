@@ -22,7 +22,7 @@ def work(world, queue, poison, count, rounds=60):
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("max_retries", [1, 2, 3])
+@pytest.mark.parametrize("max_retries", [2, 3])
 @pytest.mark.parametrize("count, at", [(10, 0), (10, 4), (10, 9), (3, 1)])
 def test_only_the_poison_of_a_claim_of_many_dies(world, max_retries, count, at, restarts):
     queue = world.queue(max_retries=max_retries, lease_seconds=LEASE, backoff={"kind": "fixed", "base_seconds": 1})
@@ -87,9 +87,11 @@ def test_an_expired_lease_of_one_alone_kills_at_the_limit(world):
 
 
 def test_a_failure_that_was_said_kills_whatever_the_company(world):
-    queue = world.queue(max_retries=1, lease_seconds=LEASE)
+    queue = world.queue(max_retries=2, lease_seconds=LEASE, backoff={"kind": "fixed", "base_seconds": 0})
     made = fill(queue, 3)
-    claim_ids(queue)
+    for message in claim_ids(queue):
+        queue.fail(message)
+    assert len(claim_ids(queue)) == 3
     assert queue.fail(made[1])["reason"] == "max_retries"
     world.wait(LEASE)
     assert [queue.read(m)["status"] for m in made] == ["pending", "dead", "pending"]

@@ -253,10 +253,12 @@ def test_a_kept_attempt_is_used_before_the_message_expires(world, ttl_seconds, w
 def test_a_long_backoff_does_not_let_a_kept_attempt_expire(world):
     queue, crew = fail_two_in_five(world, {"window_seconds": 3600}, ttl_seconds=60,
                                    rules=[{"error": "Slow", "action": "retry", "backoff": {"kind": "fixed", "base_seconds": 100}}])
-    crew.error_classes["bad probe"] = "Slow"
-    probe = queue.enqueue("bad probe", max_retries=1)
-    crew.work(65, "good", "good", "good", "bad", "bad")
-    assert len(crew.attempts_of(payload="bad probe")) > 1 and queue.read(probe)["reason"] == "max_retries"
+    probe = queue.enqueue("bad probe")
+    for _ in range(65):
+        if len(crew.attempts_of(payload="bad probe")) == 2:
+            crew.error_classes["bad probe"] = "Slow"
+        crew.work(1, "good", "good", "good", "bad", "bad")
+    assert len(crew.attempts_of(payload="bad probe")) > 3 and queue.read(probe)["reason"] == "max_retries"
 
 
 def test_a_mask_does_not_change_which_errors_keep_an_attempt(world):

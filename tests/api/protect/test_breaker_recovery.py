@@ -131,16 +131,21 @@ def test_a_shorter_open_period_applies_immediately(world):
     assert queue.claim()
 
 
-def test_a_job_from_before_a_restart_is_no_probe(world):
+@pytest.mark.parametrize("restart_step", range(3))
+def test_a_job_from_before_a_restart_is_no_probe(world, restart_step):
     queue = world.queue(lease_seconds=600, breaker={"min_outcomes": 5, "open_seconds": 10})
+
+    def open_breaker():
+        queue.batch([{"payload": "short"}] * 20)
+        while message := queue.claim():
+            queue.fail(message, error_class="ConnectionError")
+        world.wait(12)
+
     queue.enqueue("long")
     long = queue.claim()
     world.wait(5)
-    world.restart()
-    queue.batch([{"payload": "short"}] * 20)
-    while message := queue.claim():
-        queue.fail(message, error_class="ConnectionError")
-    world.wait(12)
-    queue.extend(long)
-    queue.succeed(long)
+    steps = [open_breaker, lambda: queue.extend(long), lambda: queue.succeed(long)]
+    steps.insert(restart_step, world.restart)
+    for step in steps:
+        step()
     assert queue.info()["breaker"]["state"] == "half_open"

@@ -27,7 +27,7 @@ def test_a_bad_message_among_healthy_ones_dies_after_its_attempts(world):
     assert dead(queue) == ["bad"] and len(crew.attempts_of(payload="bad")) == 3
 
 
-@pytest.mark.parametrize("policy", [{"max_retries": 1}, {"max_retries": 3}, {"max_retries": 9, "max_deliveries": 4}])
+@pytest.mark.parametrize("policy", [{"max_retries": 2}, {"max_retries": 3}, {"max_retries": 9, "max_deliveries": 4}])
 @pytest.mark.parametrize("protect", [True, False])
 def test_an_outage_kills_nothing(world, policy, protect):
     queue = world.queue(protect=protect, **policy)
@@ -53,11 +53,12 @@ def test_a_lone_bad_message_dies_after_an_hour_and_slows_nothing(world):
 
 
 def test_the_hour_outlasts_a_restart(world):
-    queue = world.queue(protect=True, max_retries=1)
+    queue = world.queue(protect=True, max_retries=2, backoff={"kind": "fixed", "base_seconds": 0})
     fill(queue, 1)
     fail_next(queue)
     world.restart()
     world.wait(HOUR)
+    assert queue.fail(queue.claim())["retry_count"] == 1
     assert queue.fail(queue.claim())["status"] == "dead"
 
 
@@ -112,13 +113,13 @@ def test_a_failing_key_keeps_its_attempts_until_it_recovers(world):
 
 
 def test_a_key_that_never_recovers_dies(world):
-    queue = world.queue(protect=True, max_retries=1)
+    queue = world.queue(protect=True, max_retries=2)
     crew = Crew(world, queue, "a", slots=8)
     queue.batch([keyed("bad", "t")] * 5)
     crew.work(10, "good")
     assert not dead(queue)
     crew.rest(HOUR)
-    crew.work(2)
+    crew.work(6)
     assert dead(queue) == ["bad"] * 5
 
 
@@ -165,13 +166,13 @@ def test_a_run_of_bad_messages_blocks_its_key_only_once(world):
 
 
 def test_keys_that_all_have_a_bad_head_wait_for_fifteen_minutes_at_most(world):
-    queue = world.queue(protect=True, max_retries=1, order="block")
+    queue = world.queue(protect=True, max_retries=2, order="block")
     queue.batch([keyed(payload, key) for payload in ("bad", "good") for key in "abc"])
     crew = Crew(world, queue, "a", slots=3)
     crew.work(5)
     assert not dead(queue)
     crew.rest(15 * 60)
-    crew.work(5)
+    crew.work(9)
     assert dead(queue) == ["bad"] * 3 and queue.counts()["succeeded"] == 3
 
 
@@ -277,7 +278,7 @@ def test_the_server_setting_is_the_default(start, flags, env):
         assert [queue.fail(queue.claim())["retry_count"] for queue in (implicit, exempt)] == [0, 1]
         assert implicit.info()["protected"] and "protected" not in exempt.info()
         settings = [{s["name"]: s["value"] for s in q.client.get(q.path + "/effective").json["settings"]} for q in (implicit, exempt)]
-        assert [(s["protect"], s.get("retry_rejected")) for s in settings] == [(True, True), (False, None)]
+        assert [(s["protect"], s.get("retry_rejected")) for s in settings] == [(True, None), (False, None)]
         world.restart()
     world.close()
 

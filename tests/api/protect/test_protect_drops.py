@@ -88,7 +88,7 @@ def test_a_restart_in_an_outage_drops_nothing(world, kill):
 @pytest.mark.parametrize("overflow", ["drop-head", "reject-publish"])
 def test_a_slowed_worker_keeps_a_queue_below_its_length_limit(start, overflow):
     world = World(start("--default.protect=true", "--durability", "none", amqp="127.0.0.1:0"))
-    queue = world.queue(**amqp(x_max_length=10, x_overflow=overflow))
+    queue = world.queue(retry_rejected=True, **amqp(x_max_length=10, x_overflow=overflow))
     with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", world.server.amqp_port)) as connection:
         channel, tags, done = connection.channel(), [], set()
         channel.basic_qos(prefetch_count=10)

@@ -59,7 +59,7 @@ def test_a_waiting_claim_gets_the_next_probe(world):
 def test_a_failing_webhook_gets_probes_and_loses_nothing(start):
     world = World(start("--push-allow", "127.0.0.1"))
     with Endpoint(500) as endpoint:
-        queue = world.queue(protect=True, max_retries=1, push={"url": endpoint.url}, backoff={"kind": "fixed", "base_seconds": 0})
+        queue = world.queue(protect=True, max_retries=2, push={"url": endpoint.url}, backoff={"kind": "fixed", "base_seconds": 0})
 
         def calls_after(seconds):
             before = len(endpoint.received)

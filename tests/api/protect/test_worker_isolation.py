@@ -19,7 +19,7 @@ def suspects(world, count):
     return queue
 
 
-@pytest.mark.parametrize("max_retries", [1, 3])
+@pytest.mark.parametrize("max_retries", [2, 3])
 def test_only_the_poison_dies(world, max_retries):
     queue = world.queue(max_retries=max_retries, **POLICY)
     poison = set(fill(queue, 8)[2::5])
