@@ -329,8 +329,12 @@ def the_audit(path, scene, key, job_id):
 
 def in_again(path, file, elsewhere):
     """The letters as they were, on a server of one's own; where they came from nothing changes."""
-    before = get(path.cli, "/queues/orders")
-    assert path.one("import", file, "--yes", code=3)["known"] == HIT and get(path.cli, "/queues/orders") == before
+    def contents():
+        """The server reviews a queue's health at its own times."""
+        return {name: value for name, value in get(path.cli, "/queues/orders").items() if name not in ("health", "objectives")}
+
+    before = contents()
+    assert path.one("import", file, "--yes", code=3)["known"] == HIT and contents() == before
     there = Cli(f"http://{elsewhere.host}:{elsewhere.port}", path.cli.tmp)
     assert there.ok("import", file, "--yes")[0]["imported"] == HIT
     again = path.cli.tmp / "again.ndjson"
