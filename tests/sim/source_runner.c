@@ -81,7 +81,28 @@ static void prune_samples(struct world *w, bool has_collected) {
     }
 }
 
+static void note_passes(struct world *w) {
+    const struct engine_state *st = &w->engine->st;
+    for (uint32_t k = 0; k < st->job_count; k++) {
+        struct ledger_job *job = &w->sources->jobs[st->jobs[k]->number];
+        if (job->passed_end == 0 && st->jobs[k]->image.sample_passed)
+            job->passed_end = log_end(w->log);
+    }
+}
+
+void runner_forget_lost_passes(struct world *w, uint64_t end) {
+    for (uint32_t number = 1; number < LEDGER_JOBS; number++) {
+        struct ledger_job *job = &w->sources->jobs[number];
+        const struct job *j = job->passed_end > end ? job_by_number(&w->engine->st, number) : NULL;
+        if (j && !j->image.sample_passed) {
+            job->passed_end = 0;
+            job->has_passed = false;
+        }
+    }
+}
+
 void runner_follow_samples(struct world *w, bool has_collected) {
+    note_passes(w);
     prune_samples(w, has_collected);
     const struct engine_state *st = &w->engine->st;
     const struct queue *q = queue_by_name(st, SOURCE_NAME);
@@ -324,22 +345,48 @@ static bool is_confirmed(const struct source_world *s, struct redrive_mark mark)
     return mark.id != 0 && s->letters[mark.id].confirmed_count == mark.redrive_count;
 }
 
-static void note_confirmation(struct source_world *s, uint32_t job, const struct round_letter *r,
+/* The latest send of the record, or NULL. One message can have several records, even at one offset. */
+static const struct ledger_send *find_send(const struct source_world *s, struct hash128 record) {
+    for (size_t age = 1; age <= MIN(s->send_count, LEDGER_SENDS); age++) {
+        const struct ledger_send *send = &s->sends[(s->send_count - age) % LEDGER_SENDS];
+        if (send->record.lo == record.lo && send->record.hi == record.hi)
+            return send;
+    }
+    return NULL;
+}
+
+/* The identity of a record comes from the engine, so the ledger checks that both letters have the same payload and origin. */
+static void pair_duplicate(struct world *w, uint32_t job, const struct round_letter *r,
+                           const struct broker_record *record) {
+    struct source_world *s = w->sources;
+    const struct ledger_send *send = find_send(s, r->record);
+    if (send == NULL && s->send_count > LEDGER_SENDS)
+        return;
+    if (send == NULL || send->tag != record->tag || send->edit != record->edit ||
+        send->offset != record->offset)
+        world_fail(w, "P11: letter %" PRIu64 " counts as a duplicate, but its record was not sent",
+                   r->mark.id);
+    if (send->job == job && is_confirmed(s, send->mark))
+        s->duplicates[s->duplicate_count++ % DUPLICATES_MAX] =
+            (struct ledger_duplicate){r->mark, send->mark};
+}
+
+static void note_confirmation(struct world *w, uint32_t job, const struct round_letter *r,
                               const struct broker_record *record) {
-    struct ledger_message *m = &s->messages[record->tag];
+    struct source_world *s = w->sources;
     /* A recalled duplicate can be sent again with the same mark. */
     for (struct ledger_duplicate *d = s->duplicates; d < s->duplicates + DUPLICATES_MAX; d++)
         if (d->mark.id == r->mark.id)
             *d = (struct ledger_duplicate){0};
-    if (!r->is_duplicate) {
-        m->sent = r->mark;
-        m->sent_job = job;
-        m->sent_edit = record->edit;
-    } else if (m->sent_job == job && m->sent_edit == record->edit && is_confirmed(s, m->sent) &&
-               s->letters[m->sent.id].offset == record->offset) {
-        s->duplicates[s->duplicate_count++ % DUPLICATES_MAX] =
-            (struct ledger_duplicate){r->mark, m->sent};
-    }
+    if (r->is_duplicate)
+        pair_duplicate(w, job, r, record);
+    else if (r->record.lo != 0)
+        s->sends[s->send_count++ % LEDGER_SENDS] = (struct ledger_send){.record = r->record,
+                                                                        .mark = r->mark,
+                                                                        .job = job,
+                                                                        .tag = record->tag,
+                                                                        .edit = record->edit,
+                                                                        .offset = record->offset};
 }
 
 /* The duplicates that have closed although their sent letter has not, as bits. */
@@ -411,7 +458,7 @@ static void end_round(struct world *w, struct sender *sender) {
             world_fail(w, "P1: letter %" PRIu64 " counts as sent without a confirmation", mark.id);
         w->sources->letters[mark.id].confirmed_count = mark.redrive_count;
         w->sources->letters[mark.id].confirmed_end = log_end(w->log);
-        note_confirmation(w->sources, job_number, &letters[i], &sender->deliveries[i].record);
+        note_confirmation(w, job_number, &letters[i], &sender->deliveries[i].record);
         if (sender->state == SENDER_IDLE)
             job->outcomes_end[sender->topic] = log_end(w->log);
     }

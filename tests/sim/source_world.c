@@ -67,6 +67,7 @@ static void survive(struct world *w, uint64_t end) {
             l->confirmed_end = l->confirmed_count = 0;
     for (struct ledger_job *j = s->jobs; j < s->jobs + LEDGER_JOBS; j++)
         memset(j->outcomes_end, 0, sizeof j->outcomes_end);
+    runner_forget_lost_passes(w, end);
     runner_follow_samples(w, false);
     (void)source_check_ledger(w);
     engine_came_back(w->engine, w->now, 0);

@@ -16,7 +16,8 @@
  * P9 A letter that follows a sample stays open until the consumer takes it, unless the operator overrides that, cancels
  *    the job or removes the source.
  * P10 If a job's letters show how long they took to die, none counts as proven while it waits for the consumer's own retry.
- * P11 A duplicate counts as not returned only if the letter that its job sent for the record does. */
+ * P11 A letter is a duplicate only if its record was sent. It counts as not returned only if the letter that its job sent for the record
+ *     does. */
 #pragma once
 
 #include "engine/lanes.h"
@@ -40,6 +41,7 @@ enum {
     LEDGER_MESSAGES = 4096,
     LEDGER_LETTERS = 32768,
     LEDGER_JOBS = 1024,
+    LEDGER_SENDS = 32768, /* the newest are kept */
     LETTERS_HELD_MAX = 4096,
 };
 
@@ -74,9 +76,14 @@ struct ledger_message {
     bool is_in_broker, is_held; /* during a check */
     int64_t sent_at;            /* when the broker last accepted it from the engine */
     uint64_t attended_step;     /* when the consumer last took it, or the engine collected it */
-    /* Its latest confirmed send. */
-    struct redrive_mark sent;
-    uint32_t sent_job, sent_edit;
+};
+
+/* A confirmed send of a letter that was no duplicate. */
+struct ledger_send {
+    struct hash128 record; /* as in struct round_letter */
+    struct redrive_mark mark;
+    uint32_t job, tag, edit;
+    int64_t offset;
 };
 
 /* A letter that has been in a round. */
@@ -95,7 +102,8 @@ struct ledger_job {
     uint64_t start_step;
     uint32_t sample;
     bool is_return, is_overridden, has_passed;
-    bool lacks_time; /* one of its cohorts had no time to die */
+    uint64_t passed_end; /* the log position after its pass, or 0 */
+    bool lacks_time;     /* one of its cohorts had no time to die */
     size_t count;
     struct sample_letter {
         uint64_t id, step;
@@ -138,6 +146,8 @@ struct source_world {
     struct ledger_message messages[LEDGER_MESSAGES];
     struct ledger_letter letters[LEDGER_LETTERS];
     struct ledger_job jobs[LEDGER_JOBS]; /* by number; 0: replays and edits */
+    struct ledger_send sends[LEDGER_SENDS];
+    size_t send_count;
     struct ledger_duplicate {
         struct redrive_mark mark, sent;
     } duplicates[DUPLICATES_MAX];
@@ -173,6 +183,8 @@ void step_pass_time(struct world *w);
 void runner_acknowledge(struct world *w, uint64_t durable);
 /* Call it after anything that may have changed a letter of a sample. */
 void runner_follow_samples(struct world *w, bool has_collected);
+/* After a crash that kept the log up to `end`: a job that has lost the pass of its sample is sampling again. */
+void runner_forget_lost_passes(struct world *w, uint64_t end);
 void runner_abandon(struct world *w);
 
 /* -- source_steps.c ---------------------------------------------------------------------------- */
