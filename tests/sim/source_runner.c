@@ -47,15 +47,16 @@ static void check_sample(struct world *w, uint32_t number, uint64_t id) {
             (struct sample_letter){.id = id,
                                    .topic = topic,
                                    .step = w->report->step,
-                                   .tag = record_of_payload(w, m.payload).tag};
+                                   .tag = record_of_payload(w, m.payload).tag,
+                                   .is_after_pass = job->was_full_at_pass};
         return;
     }
     bool may_split = false;
     for (size_t i = 0; i < job->count; i++)
-        may_split |= is_attended(w->sources, &job->letters[i]);
+        may_split |= !job->letters[i].is_after_pass && is_attended(w->sources, &job->letters[i]);
     may_split &= job_by_number(&w->engine->st, number)->image.is_adaptive;
     for (size_t i = 0; i < job->count; i++)
-        if (!is_attended(w->sources, &job->letters[i]) &&
+        if (!job->letters[i].is_after_pass && !is_attended(w->sources, &job->letters[i]) &&
             (!may_split || job->letters[i].topic == topic))
             world_fail(w, "P2: job %u goes on, but nobody took letter %" PRIu64 " of its sample",
                        number, job->letters[i].id);
@@ -85,8 +86,10 @@ static void note_passes(struct world *w) {
     const struct engine_state *st = &w->engine->st;
     for (uint32_t k = 0; k < st->job_count; k++) {
         struct ledger_job *job = &w->sources->jobs[st->jobs[k]->number];
-        if (job->passed_end == 0 && st->jobs[k]->image.sample_passed)
+        if (job->passed_end == 0 && st->jobs[k]->image.sample_passed) {
             job->passed_end = log_end(w->log);
+            job->was_full_at_pass = job->count == job->sample;
+        }
     }
 }
 
@@ -96,7 +99,7 @@ void runner_forget_lost_passes(struct world *w, uint64_t end) {
         const struct job *j = job->passed_end > end ? job_by_number(&w->engine->st, number) : NULL;
         if (j && !j->image.sample_passed) {
             job->passed_end = 0;
-            job->has_passed = false;
+            job->has_passed = job->was_full_at_pass = false;
         }
     }
 }

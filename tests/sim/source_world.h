@@ -101,7 +101,7 @@ struct ledger_letter {
 struct ledger_job {
     uint64_t start_step;
     uint32_t sample;
-    bool is_return, is_overridden, has_passed;
+    bool is_return, is_overridden, has_passed, was_full_at_pass;
     uint64_t passed_end; /* the log position after its pass, or 0 */
     bool lacks_time;     /* one of its cohorts had no time to die */
     size_t count;
@@ -110,6 +110,7 @@ struct ledger_job {
         uint64_t topic; /* a hash */
         uint32_t tag;
         bool is_duplicate, is_sent;
+        bool is_after_pass; /* it only fills a place: the job does not wait for it */
     } letters[SAMPLE_MAX];
     int64_t offsets[TOPICS + 1][KEYS]; /* the highest that has arrived */
     bool
