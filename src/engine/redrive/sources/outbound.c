@@ -402,10 +402,8 @@ static bool was_proven(const struct engine *e, const struct slot *kept) {
     return j && j->image.counts.unverified == 0;
 }
 
-/* False if it has to wait for the disk. */
+/* False if the disk is full. */
 static bool die_with(struct engine *e, const struct slot *s, const struct slot *sent, int64_t now) {
-    if (!last_death_prefetch(e, sent))
-        return false;
     const struct last_death d = last_death_of(e, sent);
     struct record_state r =
         outbound_death(e, s, now,
@@ -425,14 +423,14 @@ static bool die_with(struct engine *e, const struct slot *s, const struct slot *
     return true;
 }
 
-/* False while the sent letter has no outcome. One that was confirmed after its duplicate has died in between, and only one that has not
- * succeeded has a cause. */
+/* False if the duplicate needs a later check. A sent letter that was confirmed after its duplicate has died in between, and only one that
+ * has not succeeded has a cause. During a prefetch the timer stays due, because a later check would find the fetch forgotten. */
 static bool take_outcome(struct engine *e, const struct slot *s, const struct slot *sent,
                          int64_t now) {
     if (sent && slot_is_observed(&e->st, sent) && sent->updated_at <= s->updated_at)
         return false;
     if (sent && slot_letter(&e->st, sent)->group != 0)
-        return die_with(e, s, sent, now);
+        return !last_death_prefetch(e, sent) || die_with(e, s, sent, now);
     close_duplicate(e, s, now, sent && sent->is_kept_copy && was_proven(e, sent));
     return true;
 }
