@@ -223,6 +223,30 @@ static void a_destination_without_a_consumer_does_not_hold_up_the_others(void) {
     end();
 }
 
+/* The sample passes without the five letters of "legacy", and "orders" has letters left. */
+static uint32_t stall_legacy(uint32_t stop_if_ppm) {
+    begin();
+    store(letter("legacy", "old"), 100);
+    store(letter("orders", "new"), 100);
+    const uint32_t number =
+        redrive((struct job_new){.sample = 10, .is_adaptive = true, .stop_if_ppm = stop_if_ppm});
+    abandoned_topic = "legacy";
+    observe(EVIDENCE_PROVEN, 8 * PERIOD_S);
+    CHECK(job(number).state == JOB_RUNNING && job(number).counts.remaining > 95);
+    return number;
+}
+
+static void a_restart_does_not_end_a_stall(void) {
+    const uint32_t number = stall_legacy(200000);
+    restart();
+    observe(EVIDENCE_PROVEN, 20 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 100 && job(number).counts.open == 5);
+    abandoned_topic = "";
+    observe(EVIDENCE_PROVEN, 12 * PERIOD_S);
+    CHECK(job(number).state == JOB_DONE);
+    end();
+}
+
 static void a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source(void) {
     begin();
     store(letter("legacy", "old"), 1);
@@ -442,6 +466,7 @@ int main(void) {
     RUN(a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind);
     RUN(a_failing_destination_does_not_fill_the_window);
     RUN(a_destination_without_a_consumer_does_not_hold_up_the_others);
+    RUN(a_restart_does_not_end_a_stall);
     RUN(a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source);
     RUN(letters_beyond_the_depth_of_their_queue_free_the_window);
     RUN(a_late_return_counts_once_for_its_job);

@@ -19,7 +19,7 @@ struct job_destination {
     uint64_t hash;  /* of its name */
     struct buf ids; /* uint64_t: its letters, until it has progress */
     int64_t first_sent_at;
-    bool has_progress, is_stalled;
+    bool has_progress, is_stalled, is_restored;
 };
 
 /* engine/cohorts.h. The times are on its monotonic clock. */
@@ -70,6 +70,8 @@ struct job_sending {
     uint64_t next_destination; /* the hash of the admitted letter's */
     int64_t first_success_at;
     uint64_t stalled; /* the open letters of stalled destinations */
+    uint32_t restored_slots;
+    bool are_destinations_restored;
 
     struct cohort *cohorts; /* the newest */
     uint64_t consumed;      /* their total */

@@ -286,7 +286,7 @@ static bool prepare(struct engine *e, struct job *j, int64_t now, struct time_bu
         job_load_some(e, j, budget);
         job_restart_rate(j, now);
     }
-    if (!j->is_loaded) {
+    if (!j->is_loaded || !destinations_restore(e, j, now, budget)) {
         job_schedule(e, j, now);
         return false;
     }

@@ -5,6 +5,7 @@
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/store/append.h"
+#include "engine/store/source_records.h"
 
 #include <sys/param.h>
 
@@ -25,26 +26,73 @@ static size_t id_count(const struct job_destination *d) {
     return d->ids.n / sizeof(uint64_t);
 }
 
+static bool is_held(const struct job_destination *d) {
+    return !d->has_progress && (d->is_stalled || d->is_restored);
+}
+
 bool destination_has_room(const struct job *j, struct span name) {
     const struct job_destination *d = find(&j->sending, hash64(name, 0));
-    return !d || (!d->is_stalled && id_count(d) < UINT64_C(2) * j->image.sample);
+    return !d || (!is_held(d) && id_count(d) < UINT64_C(2) * j->image.sample);
 }
 
 void destination_select(struct job *j, struct span name) {
     j->sending.next_destination = hash64(name, 0);
 }
 
-void destination_note_send(struct job *j, uint64_t id, int64_t now) {
+/* NULL if the destination is not tracked. */
+static struct job_destination *find_or_add(struct job *j, uint64_t hash, int64_t now) {
     struct job_sending *s = &j->sending;
-    struct job_destination *d = find(s, s->next_destination);
+    struct job_destination *d = find(s, hash);
     if (!d && destinations_are_tracked(&j->image) && s->destination_count < TRACKED_MAX) {
         s->destinations = mem_grow(s->destinations, (s->destination_count + 1) * sizeof *d);
         d = &s->destinations[s->destination_count++];
-        *d = (struct job_destination){
-            .hash = s->next_destination, .ids.max = SIZE_MAX, .first_sent_at = now};
+        *d = (struct job_destination){.hash = hash, .ids.max = SIZE_MAX, .first_sent_at = now};
     }
+    return d;
+}
+
+void destination_note_send(struct job *j, uint64_t id, int64_t now) {
+    struct job_destination *d = find_or_add(j, j->sending.next_destination, now);
     if (d && !d->has_progress)
         buf_add(&d->ids, &id, sizeof id);
+}
+
+/* For a letter that the job has sent. It matches the name that deferral.c gave before the send. */
+static struct span name_after_send(struct engine *e, const struct job *j, const struct slot *s) {
+    if (!j->image.is_outbound)
+        return queue_name(queue_at(&e->st, s->queue));
+    if (!slot_extra(&e->st, s)->is_outbound)
+        return (struct span){0};
+    return j->image.to_name.n > 0 ? j->image.to_name : letter_destination_of(e, s).topic;
+}
+
+static void restore_letter(struct engine *e, struct job *j, const struct slot *s, int64_t now) {
+    const struct letter *l = slot_letter(&e->st, s);
+    if (!l || l->job != j->number || (l->job_part != JOB_PART_OPEN && s->state != STATE_SUCCEEDED))
+        return;
+    struct job_destination *d = find_or_add(j, hash64(name_after_send(e, j, s), 0), now);
+    if (d == NULL)
+        return;
+    const uint64_t id = s->id;
+    d->is_restored = true;
+    d->has_progress |= l->job_part != JOB_PART_OPEN;
+    if (!d->has_progress)
+        buf_add(&d->ids, &id, sizeof id);
+}
+
+/* A sample is not restored: if the successes of a slow destination were no longer stored, its stall would let the sample pass. */
+bool destinations_restore(struct engine *e, struct job *j, int64_t now,
+                          struct time_budget *budget) {
+    struct job_sending *s = &j->sending;
+    s->are_destinations_restored |= !destinations_are_tracked(&j->image) ||
+                                    job_is_sampling(&j->image) || j->image.counts.open == 0;
+    while (!s->are_destinations_restored && s->restored_slots < e->st.slot_count) {
+        if (!budget_take(budget, COST_VISIT))
+            return false;
+        restore_letter(e, j, slot_at(&e->st, ++s->restored_slots), now);
+    }
+    s->are_destinations_restored = true;
+    return true;
 }
 
 static bool remove_id(struct job_destination *d, uint64_t id) {

@@ -1,9 +1,11 @@
-/* Keeps one destination of an adaptive job from holding up the others. Internal to src/engine/. Not durable.
+/* Keeps one destination of an adaptive job from holding up the others. Internal to src/engine/.
  *
  * D1 Until its first outcome, a destination gets at most the window that follows a good sample.
  * D2 It is stalled if that outcome is overdue although other letters have succeeded. It then gets no further letter, and its open
  *    ones count neither for the sample nor for the window.
- * D3 When the outcome arrives, the window and the share of failures start again, because they describe other consumers. */
+ * D3 When the outcome arrives, the window and the share of failures start again, because they describe other consumers.
+ * D4 None of this is stored. After a restart, a destination with open letters and no stored success may have been stalled, so it gets no
+ *    further letter until an outcome. */
 #pragma once
 
 #include "engine/store/context.h"
@@ -17,5 +19,7 @@ void destination_note_send(struct job *j, uint64_t id, int64_t now);
 void destination_note_withdrawal(struct job *j, uint64_t id);
 /* For letters that are known to be consumed, but are still open. */
 void destination_note_progress(struct job *j, struct span name);
+/* D4. Call it before the job sends. False if it needs another step. */
+bool destinations_restore(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
 /* Updates `sending.stalled`, and may write the job's image. Returns the time at which the next destination stalls, or TIME_NEVER. */
 int64_t destinations_review(struct engine *e, struct job *j, int64_t now);

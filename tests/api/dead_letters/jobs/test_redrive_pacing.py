@@ -70,8 +70,9 @@ def test_a_job_that_waits_for_retries_says_so_and_has_no_estimate(scene):
     assert scene.job("waiting_for", "estimated_seconds") == ("letters that were sent are waiting for a retry or a delay", None)
 
 
+@pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("error, result", [(None, ("done", 200, 0)), ("Boom", ("stopped", 100, 35))])
-def test_a_destination_without_a_consumer_is_reported_and_set_aside(scene, error, result):
+def test_a_destination_without_a_consumer_is_reported_and_set_aside(scene, error, result, restarts):
     scene.client.queue("dlq").put()
     for name in ("abandoned", "orders"):
         scene.queue = scene.client.queue(name)
@@ -83,6 +84,9 @@ def test_a_destination_without_a_consumer_is_reported_and_set_aside(scene, error
     assert scene.job("open", "waiting_for") == (5, "a destination has no active consumer")
     scene.advance(60)
     assert len(scene.drain()) == 95
+    if restarts:
+        scene.restart()
+        scene.advance(61)
     assert scene.job("open", "waiting_for") == (5, "a destination has no active consumer")
     scene.drain(error=error, queue=scene.client.queue("abandoned"))
     assert scene.job("state", "succeeded", "died_again") == result
