@@ -247,6 +247,33 @@ static void a_restart_does_not_end_a_stall(void) {
     end();
 }
 
+static void a_stall_that_ends_without_proof_stops_the_job_once(void) {
+    static const struct {
+        enum evidence evidence;
+        uint32_t stop_if_ppm;
+        bool stops;
+    } cases[] = {{EVIDENCE_UNAVAILABLE, STOP_NEVER, true},
+                 {EVIDENCE_ACTIVE, 200000, true},
+                 {EVIDENCE_ACTIVE, 500000, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const uint32_t number = stall_legacy(cases[i].stop_if_ppm);
+        observe(EVIDENCE_PROVEN, 20 * PERIOD_S);
+        abandoned_topic = "";
+        observe(cases[i].evidence, 2 * PERIOD_S);
+        const struct job_view v = job(number);
+        CHECK_EQ(v.state, cases[i].stops ? JOB_STOPPED : JOB_RUNNING);
+        if (cases[i].stops) {
+            CHECK(v.counts.remaining == 95 && contains(v.stop_reason, "the reason"));
+            change(number, JOB_RUNNING);
+        }
+        observe(cases[i].evidence, PERIOD_S / 2);
+        restart();
+        observe(cases[i].evidence, 20 * PERIOD_S);
+        CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 100);
+        end();
+    }
+}
+
 static void a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source(void) {
     begin();
     store(letter("legacy", "old"), 1);
@@ -467,6 +494,7 @@ int main(void) {
     RUN(a_failing_destination_does_not_fill_the_window);
     RUN(a_destination_without_a_consumer_does_not_hold_up_the_others);
     RUN(a_restart_does_not_end_a_stall);
+    RUN(a_stall_that_ends_without_proof_stops_the_job_once);
     RUN(a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source);
     RUN(letters_beyond_the_depth_of_their_queue_free_the_window);
     RUN(a_late_return_counts_once_for_its_job);

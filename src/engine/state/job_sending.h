@@ -72,6 +72,7 @@ struct job_sending {
     uint64_t stalled; /* the open letters of stalled destinations */
     uint32_t restored_slots;
     bool are_destinations_restored;
+    bool has_unproven_stall; /* until the job has stopped for it */
 
     struct cohort *cohorts; /* the newest */
     uint64_t consumed;      /* their total */

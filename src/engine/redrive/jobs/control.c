@@ -104,6 +104,7 @@ struct job_decision job_next(const struct engine *e, const struct job *j, enum j
         .needs_all_outcomes = pacing_needs_all_outcomes(e, j),
         .holds = r->hold,
         .lacks_evidence = sample_obstacle(j) != NULL,
+        .has_unproven_stall = j->sending.has_unproven_stall,
         .has_discards = r->counts.discarded > 0,
         .retries_sample = r->when_deployed && log_allows_format(e->log, PROBE_FORMAT),
         .is_out_of_retries = r->failed_samples >= LIMIT_PROBES,
@@ -182,6 +183,7 @@ static void stop(struct engine *e, struct job *j, int64_t now, enum job_stop cau
             span_cut_utf8(sample_obstacle(j) ? span_str(sample_obstacle(j)) : job_missing_proof(j),
                           sizeof text - sizeof NO_EVIDENCE);
         snprintf(text, sizeof text, NO_EVIDENCE "%.*s", (int)reason.n, (const char *)reason.p);
+        j->sending.has_unproven_stall = false;
     } else if (cause == JOB_STOP_TARGET_GONE) {
         snprintf(text, sizeof text, JOB_REASON_TARGET_GONE "%.*s is gone", (int)j->image.to_name.n,
                  (const char *)j->image.to_name.p);

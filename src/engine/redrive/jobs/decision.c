@@ -134,6 +134,8 @@ static struct job_decision resample_or_stop(const struct job_facts *f) {
 static struct job_decision step_running(const struct job_facts *f) {
     if (f->remaining == 0)
         return after_last_letter(f);
+    if (f->has_unproven_stall)
+        return stop(JOB_STOP_NO_EVIDENCE);
     if (has_too_many_failures(f))
         return resample_or_stop(f);
     if (f->phase == JOB_PHASE_CHECKING)

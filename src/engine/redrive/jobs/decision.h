@@ -92,6 +92,7 @@ struct job_facts {
     bool is_settled; /* no letter is open, or all open ones are parked behind a failure */
     bool needs_all_outcomes; /* an open letter of the sample could change more than its share */
     bool holds, lacks_evidence, has_discards;
+    bool has_unproven_stall;                /* D5 of destinations.h */
     bool retries_sample, is_out_of_retries; /* with `when_deployed` */
     bool may_resample;
     bool

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/redrive/jobs/decision.h"
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/pacing.h"
 #include "engine/store/append.h"
@@ -126,6 +127,16 @@ void destination_note_progress(struct job *j, struct span name) {
     struct job_destination *d = find(&j->sending, hash64(name, 0));
     if (d)
         d->has_progress = true;
+}
+
+void destination_note_unverified(struct job *j, struct span name) {
+    struct job_sending *s = &j->sending;
+    const struct job_destination *d = find(s, hash64(name, 0));
+    if (d == NULL || !is_held(d) || !j->image.sample_passed)
+        return;
+    const struct failure_share at_worst = {MIN(id_count(d), j->image.sample), j->image.sample};
+    s->has_unproven_stall |=
+        s->sample_obstacle != NULL || failure_share_exceeds(at_worst, j->image.stop_if_ppm);
 }
 
 /* A parked or delayed letter does not wait for a consumer. */

@@ -5,7 +5,9 @@
  *    ones count neither for the sample nor for the window.
  * D3 When the outcome arrives, the window and the share of failures start again, because they describe other consumers.
  * D4 None of this is stored. After a restart, a destination with open letters and no stored success may have been stalled, so it gets no
- *    further letter until an outcome. */
+ *    further letter until an outcome.
+ * D5 The sample has not tested a stalled destination. If its outcome on another broker lacks the proof that a sample needs, the job
+ *    stops. */
 #pragma once
 
 #include "engine/store/context.h"
@@ -19,6 +21,8 @@ void destination_note_send(struct job *j, uint64_t id, int64_t now);
 void destination_note_withdrawal(struct job *j, uint64_t id);
 /* For letters that are known to be consumed, but are still open. */
 void destination_note_progress(struct job *j, struct span name);
+/* D5. For a letter that closes without proof. */
+void destination_note_unverified(struct job *j, struct span name);
 /* D4. Call it before the job sends. False if it needs another step. */
 bool destinations_restore(struct engine *e, struct job *j, int64_t now, struct time_budget *budget);
 /* Updates `sending.stalled`, and may write the job's image. Returns the time at which the next destination stalls, or TIME_NEVER. */

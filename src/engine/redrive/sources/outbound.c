@@ -300,6 +300,8 @@ static void emit_not_returned(struct engine *e, const struct slot *s, int64_t no
     const bool has_suspects = j && (j->sending.suspected_failure || j->sending.equal_contents > 0);
     is_proven &= source && source->coverage == COVERAGE_CURRENT &&
                  !(has_suspects && identity_is_suspected(e, s));
+    if (j && !is_proven)
+        destination_note_unverified(j, outbound_topic(e, s));
     const struct duplicate_list duplicates = duplicates_of(e, s);
     emit_closing(e, s, now, is_proven);
     for (size_t i = 0; i < duplicates.count && log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM);
