@@ -2,6 +2,7 @@
 #include "redrive_rig.h"
 
 #include "engine/cohorts.h"
+#include "log/log_prefetch.h"
 #include "model/dialect/attempt.h"
 #include "model/metadata/value.h"
 
@@ -399,6 +400,32 @@ static void duplicates_die_with_the_letter_that_was_sent(void) {
     }
 }
 
+static bool is_never_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
+    (void)io_ctx, (void)handle, (void)offset, (void)n;
+    return false;
+}
+
+static int64_t now_us(void) {
+    return 0;
+}
+
+static void a_duplicate_dies_as_soon_as_its_prefetch_has_finished(void) {
+    static const int64_t slice_us = 4000;
+    const uint32_t number = send_duplicates(2, (struct job_new){0});
+    fail_in_log(1);
+    rig_commit(&rig);
+    log_prefetch_start(rig.log, &(struct prefetch_config){.is_cached = is_never_cached,
+                                                          .now_us = now_us,
+                                                          .slice_us = &slice_us});
+    pass(0);
+    CHECK_EQ(job(number).counts.died_again, 1);
+    while (log_prefetch_run(rig.log))
+        pass(0);
+    CHECK_EQ(job(number).counts.died_again, 2);
+    log_prefetch_stop(rig.log);
+    end();
+}
+
 static void duplicates_close_with_the_letter_that_was_sent(void) {
     for (unsigned i = 0; i < 4; i++) {
         const bool is_proven = i % 2;
@@ -475,6 +502,7 @@ static void each_consumer_of_a_record_has_its_own_outcome(void) {
 
 int main(void) {
     RUN(duplicates_die_with_the_letter_that_was_sent);
+    RUN(a_duplicate_dies_as_soon_as_its_prefetch_has_finished);
     RUN(duplicates_close_with_the_letter_that_was_sent);
     RUN(a_duplicate_behind_the_sample_takes_an_earlier_outcome);
     RUN(a_duplicate_is_sent_if_the_first_letter_is_refused);

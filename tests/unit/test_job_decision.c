@@ -8,7 +8,7 @@
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 #define REQUIRE(condition) ((condition) ? (void)0 : reject(#condition, f))
 
-enum { PERCENT = 10000, FLAGS = 12 };
+enum { PERCENT = 10000, FLAGS = 13 };
 
 static bool seen_actions[JOB_DO_CANCEL + 1], seen_stops[JOB_STOP_COUNT];
 static bool seen_changes[JOB_PHASE_COUNT][JOB_PHASE_COUNT];
@@ -41,7 +41,8 @@ static void check_stop(const struct job_facts *f, enum job_stop cause) {
             (f->holds && !exceeds && !f->lacks_evidence && f->phase != JOB_PHASE_RESAMPLING));
     REQUIRE(cause != JOB_STOP_DISCARDED || (f->has_discards && f->share.total == 0));
     REQUIRE(cause != JOB_STOP_BLOCKED || (f->is_blocked && is_sample(f->phase) && f->open > 0));
-    REQUIRE(cause != JOB_STOP_NO_EVIDENCE || f->lacks_evidence);
+    REQUIRE(cause != JOB_STOP_NO_EVIDENCE || f->lacks_evidence ||
+            (f->has_unproven_stall && !is_sample(f->phase)));
     REQUIRE(cause != JOB_STOP_NO_FIX || f->is_out_of_retries);
     REQUIRE(cause != JOB_STOP_TARGET_GONE || f->obstacle == JOB_OBSTACLE_TARGET_GONE);
     REQUIRE(cause != JOB_STOP_SOURCE_GONE || f->obstacle == JOB_OBSTACLE_SOURCE_GONE);
@@ -81,6 +82,7 @@ static void check_step(const struct job_facts *f) {
     case JOB_DO_SEND: /* J1 */
         REQUIRE(f->remaining > 0 && f->obstacle == JOB_OBSTACLE_NONE);
         REQUIRE(f->phase == JOB_PHASE_RUNNING || !f->is_trial_sent);
+        REQUIRE(is_sample(f->phase) || !f->has_unproven_stall);
         REQUIRE(is_sample(f->phase) || (is_running && (!exceeds || f->share.total < 20)));
         break;
     case JOB_DO_FINISH: /* J2 */
@@ -125,10 +127,11 @@ static void check_step(const struct job_facts *f) {
 }
 
 static void check_all_flags(struct job_facts f) {
-    bool *const flags[FLAGS] = {&f.is_trial_sent,  &f.is_settled,        &f.needs_all_outcomes,
-                                &f.holds,          &f.lacks_evidence,    &f.has_discards,
-                                &f.retries_sample, &f.is_out_of_retries, &f.may_resample,
-                                &f.can_hold_open,  &f.is_blocked,        &f.may_revoke_success};
+    bool *const flags[FLAGS] = {
+        &f.is_trial_sent,     &f.is_settled,    &f.needs_all_outcomes, &f.holds,
+        &f.lacks_evidence,    &f.has_discards,  &f.retries_sample,     &f.is_out_of_retries,
+        &f.may_resample,      &f.can_hold_open, &f.is_blocked,         &f.may_revoke_success,
+        &f.has_unproven_stall};
     for (unsigned n = 1; n <= 1U << FLAGS; n++) {
         const bool is_possible = !f.is_blocked || f.phase != JOB_PHASE_CHECKING;
         if (is_possible && (f.is_settled || f.open > 0))
