@@ -381,6 +381,7 @@ static void note_confirmation(struct world *w, uint32_t job, const struct round_
     for (struct ledger_duplicate *d = s->duplicates; d < s->duplicates + DUPLICATES_MAX; d++)
         if (d->mark.id == r->mark.id)
             *d = (struct ledger_duplicate){0};
+    s->letters[r->mark.id].is_duplicate = r->is_duplicate;
     if (r->is_duplicate)
         pair_duplicate(w, job, r, record);
     else if (r->record.lo != 0)
@@ -522,20 +523,35 @@ static enum evidence read_broker(struct world *w, const struct ledger_job *job,
     return dice(w, 4) ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE;
 }
 
-/* The records in the broker whose letters are open in a job that has passed its sample. */
-static size_t count_unread(struct world *w) {
+/* The records in the broker whose letters are open in a job that has passed its sample. A duplicate has one if an earlier attempt arrived
+ * without a confirmation. */
+struct unread {
+    uint64_t letters, duplicates;
+    uint64_t unverified; /* of all jobs */
+};
+
+static struct unread count_unread(struct world *w) {
     const struct source_world *s = w->sources;
-    size_t count = 0;
+    const struct engine_state *st = &w->engine->st;
+    struct unread count = {0};
     for (const struct broker_topic *t = s->topics; t < s->topics + TOPICS; t++) {
         for (const struct broker_record *r = t->records; r < t->records + t->count; r++) {
             const struct ledger_letter *l = &s->letters[r->mark.id];
-            const struct job *j = job_by_number(&w->engine->st, l->job);
-            count += l->serial == r->serial && j && !job_has_ended(j) &&
-                     s->jobs[l->job].has_passed && !s->jobs[l->job].is_overridden &&
-                     has_status(w, r->mark, "sent");
+            const struct job *j = job_by_number(st, l->job);
+            *(l->is_duplicate ? &count.duplicates : &count.letters) +=
+                l->serial == r->serial && j && !job_has_ended(j) && s->jobs[l->job].has_passed &&
+                !s->jobs[l->job].is_overridden && has_status(w, r->mark, "sent");
         }
     }
+    for (uint32_t i = 0; i < st->job_count; i++)
+        count.unverified += st->jobs[i]->image.counts.unverified;
     return count;
+}
+
+static bool has_closed_unread(struct world *w, struct unread before) {
+    const struct unread after = count_unread(w);
+    const uint64_t unverified = after.unverified - MIN(after.unverified, before.unverified);
+    return after.letters < before.letters || after.duplicates + unverified < before.duplicates;
 }
 
 /* The letters that are in the consumer's retry, and are open in a job that has measured its time. Adds those that are unverified, so that
@@ -581,14 +597,14 @@ void step_observe(struct world *w) {
         world_note(w, "cohort %" PRIx64 ": evidence %d", id, report.evidence);
         engine_cohort_report(w->engine, w->now, id, &report);
     }
-    const size_t unread = count_unread(w);
+    const struct unread unread = count_unread(w);
     const uint64_t retried = count_retried(w);
     const uint32_t false_closings = find_false_closings(w);
     (void)engine_cohorts_close(w->engine, w->now, w->now, SOURCE_NAME);
     check_duplicates(w, false_closings);
     if (count_retried(w) < retried)
         world_fail(w, "P10: a letter counts as proven while it waits for a retry");
-    if (count_unread(w) < unread)
+    if (has_closed_unread(w, unread))
         world_fail(w, "P9: a cohort has closed a letter that its consumer has not reached");
 }
 
@@ -599,7 +615,7 @@ void step_pass_time(struct world *w) {
         is_reading(w) && (w->sources->topics[DEAD_TOPIC].count == 0 || dice(w, 8) == 0);
     engine_source_set_coverage(w->engine, SOURCE_NAME,
                                is_current ? COVERAGE_CURRENT : COVERAGE_BEHIND);
-    const size_t unread = count_unread(w);
+    const struct unread unread = count_unread(w);
     const uint32_t false_closings = find_false_closings(w);
     if (w->is_cold)
         cold_start(w->log);
@@ -608,6 +624,6 @@ void step_pass_time(struct world *w) {
             world_fail(w, "P8: the engine is always due");
     log_prefetch_stop(w->log);
     check_duplicates(w, false_closings);
-    if (is_reading(w) && count_unread(w) < unread)
+    if (is_reading(w) && has_closed_unread(w, unread))
         world_fail(w, "P9: a timer has closed a letter that its consumer has not reached");
 }

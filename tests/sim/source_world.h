@@ -14,7 +14,7 @@
  * P7 Nothing is sent for a job or a source that is paused.
  * P8 Once the faults end, every message is processed, and no letter or job stays open.
  * P9 A letter that follows a sample stays open until the consumer takes it, unless the operator overrides that, cancels
- *    the job or removes the source.
+ *    the job or removes the source. A duplicate may close earlier with the letter that was sent, but only as unverified.
  * P10 If a job's letters show how long they took to die, none counts as proven while it waits for the consumer's own retry.
  * P11 A letter is a duplicate only if its record was sent. It counts as not returned only if the letter that its job sent for the record
  *     does. */
@@ -96,6 +96,7 @@ struct ledger_letter {
     /* Its latest confirmation. */
     uint16_t confirmed_count;
     uint64_t confirmed_end;
+    bool is_duplicate;
 };
 
 struct ledger_job {

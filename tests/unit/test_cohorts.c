@@ -458,6 +458,21 @@ static void a_duplicate_behind_the_sample_takes_an_earlier_outcome(void) {
     }
 }
 
+static void a_replayed_letter_has_no_proof_from_its_earlier_job(void) {
+    (void)send_duplicates(1, (struct job_new){0});
+    fail_in_log(1);
+    pass(0);
+    store(keyed("a", 7), 1);
+    CHECK(engine_replay(rig.engine, rig.now, NAME, 1, true, false, &act) == OK);
+    CHECK_EQ(send_all(), 1);
+    observe(EVIDENCE_BEHIND, 10 * PERIOD_S);
+    CHECK(has_status(1, "not_returned"));
+    const uint32_t number = redrive((struct job_new){0});
+    observe(EVIDENCE_BEHIND, PERIOD_S);
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 1);
+    end();
+}
+
 static void a_duplicate_is_sent_if_the_first_letter_is_refused(void) {
     begin();
     store(keyed("a", 7), 2);
@@ -505,6 +520,7 @@ int main(void) {
     RUN(a_duplicate_dies_as_soon_as_its_prefetch_has_finished);
     RUN(duplicates_close_with_the_letter_that_was_sent);
     RUN(a_duplicate_behind_the_sample_takes_an_earlier_outcome);
+    RUN(a_replayed_letter_has_no_proof_from_its_earlier_job);
     RUN(a_duplicate_is_sent_if_the_first_letter_is_refused);
     RUN(a_dead_duplicate_stands_for_one_repeated_failure);
     RUN(each_consumer_of_a_record_has_its_own_outcome);

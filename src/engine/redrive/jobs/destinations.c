@@ -5,6 +5,7 @@
 #include "engine/redrive/jobs/decision.h"
 #include "engine/redrive/jobs/jobs.h"
 #include "engine/redrive/jobs/pacing.h"
+#include "engine/redrive/sources/duplicate_links.h"
 #include "engine/store/append.h"
 #include "engine/store/source_records.h"
 
@@ -69,7 +70,9 @@ static struct span name_after_send(struct engine *e, const struct job *j, const 
 
 static void restore_letter(struct engine *e, struct job *j, const struct slot *s, int64_t now) {
     const struct letter *l = slot_letter(&e->st, s);
-    if (!l || l->job != j->number || (l->job_part != JOB_PART_OPEN && s->state != STATE_SUCCEEDED))
+    if (!l || l->job != j->number)
+        return;
+    if (l->job_part != JOB_PART_OPEN && (s->state != STATE_SUCCEEDED || was_replayed(e, s)))
         return;
     struct job_destination *d = find_or_add(j, hash64(name_after_send(e, j, s), 0), now);
     if (d == NULL)

@@ -8,7 +8,7 @@
 #define LINK_SALT (UINT64_C(1) << 55) /* below those of identities.c */
 #define LINK_MS (30 * INT64_C(86400000))
 
-enum link_kind { LINK_TO_SENT, LINK_TO_DUPLICATE, LINK_TO_CONSUMER, LINK_OF_DEATH };
+enum link_kind { LINK_TO_SENT, LINK_TO_DUPLICATE, LINK_TO_CONSUMER, LINK_OF_DEATH, LINK_OF_REPLAY };
 
 /* It differs for each send of the letter, and changes when the letter dies. */
 static struct hash128 link_hash(const struct engine *e, const struct slot *s, enum link_kind kind,
@@ -101,4 +101,13 @@ bool duplicate_awaits_return(const struct engine *e, const struct slot *s,
                              const struct slot *sent) {
     return s != sent && s->state == STATE_DEAD &&
            find_letter(e, find_key(e, link_hash(e, s, LINK_OF_DEATH, 0)), s) == sent;
+}
+
+void replay_append_link(struct engine *e, int64_t now, const struct slot *s) {
+    if (slot_letter(&e->st, s)->job != 0)
+        append_link(e, now, link_hash(e, s, LINK_OF_REPLAY, 0), s->id);
+}
+
+bool was_replayed(const struct engine *e, const struct slot *kept) {
+    return find_key(e, link_hash(e, kept, LINK_OF_REPLAY, 0)) != NULL;
 }

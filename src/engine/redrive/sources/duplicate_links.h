@@ -30,3 +30,8 @@ void duplicate_append_death(struct engine *e, int64_t now, const struct slot *s,
                             const struct slot *sent);
 void duplicate_append_return(struct engine *e, int64_t now, const struct slot *s);
 bool duplicate_awaits_return(const struct engine *e, const struct slot *s, const struct slot *sent);
+
+/* A letter that is sent by its ID still names its last job, whose counts say nothing about this send. One key records that. */
+void replay_append_link(struct engine *e, int64_t now, const struct slot *s);
+/* For a kept copy that names a job. */
+bool was_replayed(const struct engine *e, const struct slot *kept);

@@ -344,13 +344,15 @@ enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, i
     const bool is_return = j && j->image.is_return; /* no consumer is expected to take it */
     struct record_state r = change_of(e, s, now, is_return ? EVENT_SUCCEEDED : EVENT_NONE);
     message_transition(e, &r, is_return ? ON_NOT_RETURNED : ON_CONFIRM);
-    const size_t keys = SENT_IDENTITIES + (sent->is_duplicate ? DUPLICATE_LINK_KEYS : 0);
+    const size_t keys = SENT_IDENTITIES + (sent->is_duplicate || !j ? DUPLICATE_LINK_KEYS : 0);
     log_frame_begin(e->log, state_bytes(&r) + keys * topic_key_bytes());
     const bool is_linked = sent->is_duplicate && duplicate_append_link(e, now, s, sent->record);
     if (!is_return)
         r.image.next_at = now + (is_linked ? 0 : sent->observe_ms);
     if (!is_linked)
         cohort_add(e, s, clock_ms, sent->text);
+    if (!is_linked && !j)
+        replay_append_link(e, now, s);
     append_state(e, &r);
     if (is_return)
         identity_append_returned(e, now, s, sent->text);
@@ -401,7 +403,7 @@ void outbound_wake_duplicates(struct engine *e, const struct slot *sent, int64_t
 /* A kept copy does not record its proof, so only a job without unverified letters shows it. */
 static bool was_proven(const struct engine *e, const struct slot *kept) {
     const struct job *j = job_by_number(&e->st, slot_letter(&e->st, kept)->job);
-    return j && j->image.counts.unverified == 0;
+    return j && j->image.counts.unverified == 0 && !was_replayed(e, kept);
 }
 
 /* False if the disk is full. */
