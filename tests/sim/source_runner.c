@@ -47,15 +47,16 @@ static void check_sample(struct world *w, uint32_t number, uint64_t id) {
             (struct sample_letter){.id = id,
                                    .topic = topic,
                                    .step = w->report->step,
-                                   .tag = record_of_payload(w, m.payload).tag};
+                                   .tag = record_of_payload(w, m.payload).tag,
+                                   .is_after_pass = job->was_full_at_pass};
         return;
     }
     bool may_split = false;
     for (size_t i = 0; i < job->count; i++)
-        may_split |= is_attended(w->sources, &job->letters[i]);
+        may_split |= !job->letters[i].is_after_pass && is_attended(w->sources, &job->letters[i]);
     may_split &= job_by_number(&w->engine->st, number)->image.is_adaptive;
     for (size_t i = 0; i < job->count; i++)
-        if (!is_attended(w->sources, &job->letters[i]) &&
+        if (!job->letters[i].is_after_pass && !is_attended(w->sources, &job->letters[i]) &&
             (!may_split || job->letters[i].topic == topic))
             world_fail(w, "P2: job %u goes on, but nobody took letter %" PRIu64 " of its sample",
                        number, job->letters[i].id);
@@ -81,7 +82,30 @@ static void prune_samples(struct world *w, bool has_collected) {
     }
 }
 
+static void note_passes(struct world *w) {
+    const struct engine_state *st = &w->engine->st;
+    for (uint32_t k = 0; k < st->job_count; k++) {
+        struct ledger_job *job = &w->sources->jobs[st->jobs[k]->number];
+        if (job->passed_end == 0 && st->jobs[k]->image.sample_passed) {
+            job->passed_end = log_end(w->log);
+            job->was_full_at_pass = job->count == job->sample;
+        }
+    }
+}
+
+void runner_forget_lost_passes(struct world *w, uint64_t end) {
+    for (uint32_t number = 1; number < LEDGER_JOBS; number++) {
+        struct ledger_job *job = &w->sources->jobs[number];
+        const struct job *j = job->passed_end > end ? job_by_number(&w->engine->st, number) : NULL;
+        if (j && !j->image.sample_passed) {
+            job->passed_end = 0;
+            job->has_passed = job->was_full_at_pass = false;
+        }
+    }
+}
+
 void runner_follow_samples(struct world *w, bool has_collected) {
+    note_passes(w);
     prune_samples(w, has_collected);
     const struct engine_state *st = &w->engine->st;
     const struct queue *q = queue_by_name(st, SOURCE_NAME);
@@ -324,22 +348,49 @@ static bool is_confirmed(const struct source_world *s, struct redrive_mark mark)
     return mark.id != 0 && s->letters[mark.id].confirmed_count == mark.redrive_count;
 }
 
-static void note_confirmation(struct source_world *s, uint32_t job, const struct round_letter *r,
+/* The latest send of the record, or NULL. One message can have several records, even at one offset. */
+static const struct ledger_send *find_send(const struct source_world *s, struct hash128 record) {
+    for (size_t age = 1; age <= MIN(s->send_count, LEDGER_SENDS); age++) {
+        const struct ledger_send *send = &s->sends[(s->send_count - age) % LEDGER_SENDS];
+        if (send->record.lo == record.lo && send->record.hi == record.hi)
+            return send;
+    }
+    return NULL;
+}
+
+/* The identity of a record comes from the engine, so the ledger checks that both letters have the same payload and origin. */
+static void pair_duplicate(struct world *w, uint32_t job, const struct round_letter *r,
+                           const struct broker_record *record) {
+    struct source_world *s = w->sources;
+    const struct ledger_send *send = find_send(s, r->record);
+    if (send == NULL && s->send_count > LEDGER_SENDS)
+        return;
+    if (send == NULL || send->tag != record->tag || send->edit != record->edit ||
+        send->offset != record->offset)
+        world_fail(w, "P11: letter %" PRIu64 " counts as a duplicate, but its record was not sent",
+                   r->mark.id);
+    if (send->job == job && is_confirmed(s, send->mark))
+        s->duplicates[s->duplicate_count++ % DUPLICATES_MAX] =
+            (struct ledger_duplicate){r->mark, send->mark};
+}
+
+static void note_confirmation(struct world *w, uint32_t job, const struct round_letter *r,
                               const struct broker_record *record) {
-    struct ledger_message *m = &s->messages[record->tag];
+    struct source_world *s = w->sources;
     /* A recalled duplicate can be sent again with the same mark. */
     for (struct ledger_duplicate *d = s->duplicates; d < s->duplicates + DUPLICATES_MAX; d++)
         if (d->mark.id == r->mark.id)
             *d = (struct ledger_duplicate){0};
-    if (!r->is_duplicate) {
-        m->sent = r->mark;
-        m->sent_job = job;
-        m->sent_edit = record->edit;
-    } else if (m->sent_job == job && m->sent_edit == record->edit && is_confirmed(s, m->sent) &&
-               s->letters[m->sent.id].offset == record->offset) {
-        s->duplicates[s->duplicate_count++ % DUPLICATES_MAX] =
-            (struct ledger_duplicate){r->mark, m->sent};
-    }
+    s->letters[r->mark.id].is_duplicate = r->is_duplicate;
+    if (r->is_duplicate)
+        pair_duplicate(w, job, r, record);
+    else if (r->record.lo != 0)
+        s->sends[s->send_count++ % LEDGER_SENDS] = (struct ledger_send){.record = r->record,
+                                                                        .mark = r->mark,
+                                                                        .job = job,
+                                                                        .tag = record->tag,
+                                                                        .edit = record->edit,
+                                                                        .offset = record->offset};
 }
 
 /* The duplicates that have closed although their sent letter has not, as bits. */
@@ -411,7 +462,7 @@ static void end_round(struct world *w, struct sender *sender) {
             world_fail(w, "P1: letter %" PRIu64 " counts as sent without a confirmation", mark.id);
         w->sources->letters[mark.id].confirmed_count = mark.redrive_count;
         w->sources->letters[mark.id].confirmed_end = log_end(w->log);
-        note_confirmation(w->sources, job_number, &letters[i], &sender->deliveries[i].record);
+        note_confirmation(w, job_number, &letters[i], &sender->deliveries[i].record);
         if (sender->state == SENDER_IDLE)
             job->outcomes_end[sender->topic] = log_end(w->log);
     }
@@ -472,20 +523,35 @@ static enum evidence read_broker(struct world *w, const struct ledger_job *job,
     return dice(w, 4) ? EVIDENCE_PROVEN : EVIDENCE_ACTIVE;
 }
 
-/* The records in the broker whose letters are open in a job that has passed its sample. */
-static size_t count_unread(struct world *w) {
+/* The records in the broker whose letters are open in a job that has passed its sample. A duplicate has one if an earlier attempt arrived
+ * without a confirmation. */
+struct unread {
+    uint64_t letters, duplicates;
+    uint64_t unverified; /* of all jobs */
+};
+
+static struct unread count_unread(struct world *w) {
     const struct source_world *s = w->sources;
-    size_t count = 0;
+    const struct engine_state *st = &w->engine->st;
+    struct unread count = {0};
     for (const struct broker_topic *t = s->topics; t < s->topics + TOPICS; t++) {
         for (const struct broker_record *r = t->records; r < t->records + t->count; r++) {
             const struct ledger_letter *l = &s->letters[r->mark.id];
-            const struct job *j = job_by_number(&w->engine->st, l->job);
-            count += l->serial == r->serial && j && !job_has_ended(j) &&
-                     s->jobs[l->job].has_passed && !s->jobs[l->job].is_overridden &&
-                     has_status(w, r->mark, "sent");
+            const struct job *j = job_by_number(st, l->job);
+            *(l->is_duplicate ? &count.duplicates : &count.letters) +=
+                l->serial == r->serial && j && !job_has_ended(j) && s->jobs[l->job].has_passed &&
+                !s->jobs[l->job].is_overridden && has_status(w, r->mark, "sent");
         }
     }
+    for (uint32_t i = 0; i < st->job_count; i++)
+        count.unverified += st->jobs[i]->image.counts.unverified;
     return count;
+}
+
+static bool has_closed_unread(struct world *w, struct unread before) {
+    const struct unread after = count_unread(w);
+    const uint64_t unverified = after.unverified - MIN(after.unverified, before.unverified);
+    return after.letters < before.letters || after.duplicates + unverified < before.duplicates;
 }
 
 /* The letters that are in the consumer's retry, and are open in a job that has measured its time. Adds those that are unverified, so that
@@ -531,14 +597,14 @@ void step_observe(struct world *w) {
         world_note(w, "cohort %" PRIx64 ": evidence %d", id, report.evidence);
         engine_cohort_report(w->engine, w->now, id, &report);
     }
-    const size_t unread = count_unread(w);
+    const struct unread unread = count_unread(w);
     const uint64_t retried = count_retried(w);
     const uint32_t false_closings = find_false_closings(w);
     (void)engine_cohorts_close(w->engine, w->now, w->now, SOURCE_NAME);
     check_duplicates(w, false_closings);
     if (count_retried(w) < retried)
         world_fail(w, "P10: a letter counts as proven while it waits for a retry");
-    if (count_unread(w) < unread)
+    if (has_closed_unread(w, unread))
         world_fail(w, "P9: a cohort has closed a letter that its consumer has not reached");
 }
 
@@ -549,7 +615,7 @@ void step_pass_time(struct world *w) {
         is_reading(w) && (w->sources->topics[DEAD_TOPIC].count == 0 || dice(w, 8) == 0);
     engine_source_set_coverage(w->engine, SOURCE_NAME,
                                is_current ? COVERAGE_CURRENT : COVERAGE_BEHIND);
-    const size_t unread = count_unread(w);
+    const struct unread unread = count_unread(w);
     const uint32_t false_closings = find_false_closings(w);
     if (w->is_cold)
         cold_start(w->log);
@@ -558,6 +624,6 @@ void step_pass_time(struct world *w) {
             world_fail(w, "P8: the engine is always due");
     log_prefetch_stop(w->log);
     check_duplicates(w, false_closings);
-    if (is_reading(w) && count_unread(w) < unread)
+    if (is_reading(w) && has_closed_unread(w, unread))
         world_fail(w, "P9: a timer has closed a letter that its consumer has not reached");
 }

@@ -2,6 +2,7 @@
 #include "redrive_rig.h"
 
 #include "engine/cohorts.h"
+#include "log/log_prefetch.h"
 #include "model/dialect/attempt.h"
 #include "model/metadata/value.h"
 
@@ -223,6 +224,57 @@ static void a_destination_without_a_consumer_does_not_hold_up_the_others(void) {
     end();
 }
 
+/* The sample passes without the five letters of "legacy", and "orders" has letters left. */
+static uint32_t stall_legacy(uint32_t stop_if_ppm) {
+    begin();
+    store(letter("legacy", "old"), 100);
+    store(letter("orders", "new"), 100);
+    const uint32_t number =
+        redrive((struct job_new){.sample = 10, .is_adaptive = true, .stop_if_ppm = stop_if_ppm});
+    abandoned_topic = "legacy";
+    observe(EVIDENCE_PROVEN, 8 * PERIOD_S);
+    CHECK(job(number).state == JOB_RUNNING && job(number).counts.remaining > 95);
+    return number;
+}
+
+static void a_restart_does_not_end_a_stall(void) {
+    const uint32_t number = stall_legacy(200000);
+    restart();
+    observe(EVIDENCE_PROVEN, 20 * PERIOD_S);
+    CHECK(job(number).counts.succeeded == 100 && job(number).counts.open == 5);
+    abandoned_topic = "";
+    observe(EVIDENCE_PROVEN, 12 * PERIOD_S);
+    CHECK(job(number).state == JOB_DONE);
+    end();
+}
+
+static void a_stall_that_ends_without_proof_stops_the_job_once(void) {
+    static const struct {
+        enum evidence evidence;
+        uint32_t stop_if_ppm;
+        bool stops;
+    } cases[] = {{EVIDENCE_UNAVAILABLE, STOP_NEVER, true},
+                 {EVIDENCE_ACTIVE, 200000, true},
+                 {EVIDENCE_ACTIVE, 500000, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const uint32_t number = stall_legacy(cases[i].stop_if_ppm);
+        observe(EVIDENCE_PROVEN, 20 * PERIOD_S);
+        abandoned_topic = "";
+        observe(cases[i].evidence, 2 * PERIOD_S);
+        const struct job_view v = job(number);
+        CHECK_EQ(v.state, cases[i].stops ? JOB_STOPPED : JOB_RUNNING);
+        if (cases[i].stops) {
+            CHECK(v.counts.remaining == 95 && contains(v.stop_reason, "the reason"));
+            change(number, JOB_RUNNING);
+        }
+        observe(cases[i].evidence, PERIOD_S / 2);
+        restart();
+        observe(cases[i].evidence, 20 * PERIOD_S);
+        CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 100);
+        end();
+    }
+}
+
 static void a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source(void) {
     begin();
     store(letter("legacy", "old"), 1);
@@ -348,6 +400,32 @@ static void duplicates_die_with_the_letter_that_was_sent(void) {
     }
 }
 
+static bool is_never_cached(void *io_ctx, int handle, int64_t offset, size_t n) {
+    (void)io_ctx, (void)handle, (void)offset, (void)n;
+    return false;
+}
+
+static int64_t now_us(void) {
+    return 0;
+}
+
+static void a_duplicate_dies_as_soon_as_its_prefetch_has_finished(void) {
+    static const int64_t slice_us = 4000;
+    const uint32_t number = send_duplicates(2, (struct job_new){0});
+    fail_in_log(1);
+    rig_commit(&rig);
+    log_prefetch_start(rig.log, &(struct prefetch_config){.is_cached = is_never_cached,
+                                                          .now_us = now_us,
+                                                          .slice_us = &slice_us});
+    pass(0);
+    CHECK_EQ(job(number).counts.died_again, 1);
+    while (log_prefetch_run(rig.log))
+        pass(0);
+    CHECK_EQ(job(number).counts.died_again, 2);
+    log_prefetch_stop(rig.log);
+    end();
+}
+
 static void duplicates_close_with_the_letter_that_was_sent(void) {
     for (unsigned i = 0; i < 4; i++) {
         const bool is_proven = i % 2;
@@ -378,6 +456,21 @@ static void a_duplicate_behind_the_sample_takes_an_earlier_outcome(void) {
         CHECK(v.state == JOB_DONE && v.counts.died_again == 2 * fails && v.counts.unverified == 0);
         end();
     }
+}
+
+static void a_replayed_letter_has_no_proof_from_its_earlier_job(void) {
+    (void)send_duplicates(1, (struct job_new){0});
+    fail_in_log(1);
+    pass(0);
+    store(keyed("a", 7), 1);
+    CHECK(engine_replay(rig.engine, rig.now, NAME, 1, true, false, &act) == OK);
+    CHECK_EQ(send_all(), 1);
+    observe(EVIDENCE_BEHIND, 10 * PERIOD_S);
+    CHECK(has_status(1, "not_returned"));
+    const uint32_t number = redrive((struct job_new){0});
+    observe(EVIDENCE_BEHIND, PERIOD_S);
+    CHECK(job(number).state == JOB_DONE && job(number).counts.unverified == 1);
+    end();
 }
 
 static void a_duplicate_is_sent_if_the_first_letter_is_refused(void) {
@@ -424,8 +517,10 @@ static void each_consumer_of_a_record_has_its_own_outcome(void) {
 
 int main(void) {
     RUN(duplicates_die_with_the_letter_that_was_sent);
+    RUN(a_duplicate_dies_as_soon_as_its_prefetch_has_finished);
     RUN(duplicates_close_with_the_letter_that_was_sent);
     RUN(a_duplicate_behind_the_sample_takes_an_earlier_outcome);
+    RUN(a_replayed_letter_has_no_proof_from_its_earlier_job);
     RUN(a_duplicate_is_sent_if_the_first_letter_is_refused);
     RUN(a_dead_duplicate_stands_for_one_repeated_failure);
     RUN(each_consumer_of_a_record_has_its_own_outcome);
@@ -442,6 +537,8 @@ int main(void) {
     RUN(a_job_without_a_sample_waits_only_if_its_consumer_is_known_to_be_behind);
     RUN(a_failing_destination_does_not_fill_the_window);
     RUN(a_destination_without_a_consumer_does_not_hold_up_the_others);
+    RUN(a_restart_does_not_end_a_stall);
+    RUN(a_stall_that_ends_without_proof_stops_the_job_once);
     RUN(a_sample_does_not_pass_if_a_part_of_it_closed_without_a_source);
     RUN(letters_beyond_the_depth_of_their_queue_free_the_window);
     RUN(a_late_return_counts_once_for_its_job);

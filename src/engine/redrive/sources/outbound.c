@@ -300,6 +300,8 @@ static void emit_not_returned(struct engine *e, const struct slot *s, int64_t no
     const bool has_suspects = j && (j->sending.suspected_failure || j->sending.equal_contents > 0);
     is_proven &= source && source->coverage == COVERAGE_CURRENT &&
                  !(has_suspects && identity_is_suspected(e, s));
+    if (j && !is_proven)
+        destination_note_unverified(j, outbound_topic(e, s));
     const struct duplicate_list duplicates = duplicates_of(e, s);
     emit_closing(e, s, now, is_proven);
     for (size_t i = 0; i < duplicates.count && log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM);
@@ -342,13 +344,15 @@ enum err outbound_confirm(struct engine *e, const struct slot *s, int64_t now, i
     const bool is_return = j && j->image.is_return; /* no consumer is expected to take it */
     struct record_state r = change_of(e, s, now, is_return ? EVENT_SUCCEEDED : EVENT_NONE);
     message_transition(e, &r, is_return ? ON_NOT_RETURNED : ON_CONFIRM);
-    const size_t keys = SENT_IDENTITIES + (sent->is_duplicate ? DUPLICATE_LINK_KEYS : 0);
+    const size_t keys = SENT_IDENTITIES + (sent->is_duplicate || !j ? DUPLICATE_LINK_KEYS : 0);
     log_frame_begin(e->log, state_bytes(&r) + keys * topic_key_bytes());
     const bool is_linked = sent->is_duplicate && duplicate_append_link(e, now, s, sent->record);
     if (!is_return)
         r.image.next_at = now + (is_linked ? 0 : sent->observe_ms);
     if (!is_linked)
         cohort_add(e, s, clock_ms, sent->text);
+    if (!is_linked && !j)
+        replay_append_link(e, now, s);
     append_state(e, &r);
     if (is_return)
         identity_append_returned(e, now, s, sent->text);
@@ -399,13 +403,11 @@ void outbound_wake_duplicates(struct engine *e, const struct slot *sent, int64_t
 /* A kept copy does not record its proof, so only a job without unverified letters shows it. */
 static bool was_proven(const struct engine *e, const struct slot *kept) {
     const struct job *j = job_by_number(&e->st, slot_letter(&e->st, kept)->job);
-    return j && j->image.counts.unverified == 0;
+    return j && j->image.counts.unverified == 0 && !was_replayed(e, kept);
 }
 
-/* False if it has to wait for the disk. */
+/* False if the disk is full. */
 static bool die_with(struct engine *e, const struct slot *s, const struct slot *sent, int64_t now) {
-    if (!last_death_prefetch(e, sent))
-        return false;
     const struct last_death d = last_death_of(e, sent);
     struct record_state r =
         outbound_death(e, s, now,
@@ -425,14 +427,14 @@ static bool die_with(struct engine *e, const struct slot *s, const struct slot *
     return true;
 }
 
-/* False while the sent letter has no outcome. One that was confirmed after its duplicate has died in between, and only one that has not
- * succeeded has a cause. */
+/* False if the duplicate needs a later check. A sent letter that was confirmed after its duplicate has died in between, and only one that
+ * has not succeeded has a cause. During a prefetch the timer stays due, because a later check would find the fetch forgotten. */
 static bool take_outcome(struct engine *e, const struct slot *s, const struct slot *sent,
                          int64_t now) {
     if (sent && slot_is_observed(&e->st, sent) && sent->updated_at <= s->updated_at)
         return false;
     if (sent && slot_letter(&e->st, sent)->group != 0)
-        return die_with(e, s, sent, now);
+        return !last_death_prefetch(e, sent) || die_with(e, s, sent, now);
     close_duplicate(e, s, now, sent && sent->is_kept_copy && was_proven(e, sent));
     return true;
 }
