@@ -1,96 +1,63 @@
-"""`protect` does not retry a failure that Celery has made final."""
+"""The hooks of Celery and Dramatiq ask `protect` for a retry with `basic.reject`, on a connection that declares its nacks final."""
 import contextlib
-import json
-import pickle
-import zlib
 
 import pika
 import pytest
 
 from lib.client import Client
 
-HEADERS = {"task": "charge", "id": "1"}
-REFUND = [{"task": "refund", "args": [], "options": {}}]
 NOTE = "The task has declared this failure final.\n"
+WAIT = {"backoff": {"kind": "fixed", "base_seconds": 3600}}
 
 
 @pytest.fixture
 def tasks(broker, queue):
     with contextlib.closing(Client(broker)) as client:
         tasks = client.queue(queue)
-        tasks.put(protect=True, backoff={"kind": "fixed", "base_seconds": 3600})
+        tasks.put(protect=True, **WAIT)
         yield tasks
 
 
-def receive(channel, tasks, body, headers=HEADERS):
-    channel.basic_publish("", tasks.name, body, pika.BasicProperties(headers=headers))
-    return channel.basic_get(tasks.name)[0].delivery_tag
-
-
-def status_after_rejection(channel, tasks, body, headers=HEADERS, requeue=False, detail="KeyError: 'rate'\n"):
-    tag = receive(channel, tasks, body, headers)
-    report = {"sole_delivery": True, "error_class": "KeyError", "error": "rate", "detail": detail}
-    assert tasks.client.post(tasks.path + "/errors", report).status == 204
-    channel.basic_reject(tag, requeue=requeue)
-    channel.basic_qos()
+def status_after(broker, tasks, method, has_hook=True, requeue=False, note=""):
+    parameters = pika.ConnectionParameters("127.0.0.1", broker.amqp_port, client_properties={"x-nixie-final-nack": has_hook})
+    with pika.BlockingConnection(parameters) as connection:
+        channel = connection.channel()
+        channel.basic_publish("", tasks.name, "[[], {}, {}]", pika.BasicProperties(headers={"task": "charge", "id": "1"}))
+        tag = channel.basic_get(tasks.name)[0].delivery_tag
+        report = {"sole_delivery": True, "error_class": "Timeout", "error": "no reply", "detail": "Timeout: no reply\n" + note}
+        assert tasks.client.post(tasks.path + "/errors", report).status == 204
+        getattr(channel, method)(tag, requeue=requeue)
     return tasks.all()[-1]["status"]
 
 
-def task(errbacks):
-    return ["errbacks"], {}, {"callbacks": None, "errbacks": errbacks, "chain": None, "chord": None}
+@pytest.mark.parametrize("has_hook, method, status", [
+    (True, "basic_reject", "pending"), (True, "basic_nack", "dead"), (False, "basic_reject", "dead"), (False, "basic_nack", "dead")])
+def test_only_the_reject_of_a_hook_asks_for_a_retry(broker, tasks, has_hook, method, status):
+    assert status_after(broker, tasks, method, has_hook) == status
 
 
-def protocol_1(errbacks):
-    return {"task": "charge", "id": "1", "args": [], "errbacks": errbacks}
+def test_the_hook_can_report_a_failure_as_final(broker, tasks):
+    assert status_after(broker, tasks, "basic_reject", note=NOTE) == "dead"
+    assert [(group["reason"], group["error_class"]) for group in tasks.groups()] == [("rejected", "Timeout")]
 
 
-def pickled(protocol, *args):
-    return lambda errbacks: pickle.dumps((args, *task(errbacks)[1:]), protocol)
+@pytest.mark.parametrize("policy", [{}, {"protect": True, "retry_rejected": False}])
+def test_only_protect_grants_the_retry(broker, tasks, policy):
+    tasks.put(**policy, **WAIT)
+    assert status_after(broker, tasks, "basic_reject") == "dead"
 
 
-FORMATS = {
-    "json": (lambda errbacks: json.dumps(task(errbacks)), HEADERS),
-    "compressed": (lambda errbacks: zlib.compress(json.dumps(task(errbacks)).encode()), HEADERS),
-    "protocol 1": (lambda errbacks: json.dumps(protocol_1(errbacks)), {}),
-    "pickle 2": (pickled(2), HEADERS),
-    "pickle 2 with many objects": (pickled(2, *map(str, range(300))), HEADERS),
-    "pickle 4": (pickled(4, "no errbacks", []), HEADERS),
-    "pickled protocol 1": (lambda errbacks: pickle.dumps(protocol_1(errbacks), 4), {}),
-}
+def test_a_requeued_task_is_retried(broker, tasks):
+    assert status_after(broker, tasks, "basic_reject", requeue=True, note=NOTE) == "pending"
 
 
-@pytest.mark.parametrize("body, headers", FORMATS.values(), ids=FORMATS)
-def test_a_task_with_error_callbacks_is_dead_at_once(channel, tasks, body, headers):
-    assert status_after_rejection(channel, tasks, body(None), headers) == "pending"
-    assert status_after_rejection(channel, tasks, body(REFUND), headers) == "dead"
-    assert [(group["reason"], group["error_class"]) for group in tasks.groups()] == [("rejected", "KeyError")]
+def test_retry_rejected_brings_the_retries_back(broker, tasks):
+    tasks.put(protect=True, retry_rejected=True, **WAIT)
+    assert status_after(broker, tasks, "basic_nack", note=NOTE) == "pending"
 
 
-def test_the_hook_can_report_a_failure_as_final(channel, tasks):
-    assert status_after_rejection(channel, tasks, json.dumps(task(None)), detail="KeyError: 'rate'\n" + NOTE) == "dead"
-
-
-@pytest.mark.parametrize("is_declared, method, status", [(True, "basic_nack", "dead"), (True, "basic_reject", "pending"),
-                                                         (False, "basic_nack", "pending")])
-def test_a_client_can_declare_its_nacks_final(broker, tasks, is_declared, method, status):
-    parameters = pika.ConnectionParameters("127.0.0.1", broker.amqp_port, client_properties={"x-nixie-final-nack": is_declared})
-    with pika.BlockingConnection(parameters) as connection:
-        channel = connection.channel()
-        getattr(channel, method)(receive(channel, tasks, "order"), requeue=False)
-    assert [message["status"] for message in tasks.all()] == [status]
-
-
-def test_a_requeued_task_is_retried(channel, tasks):
-    assert status_after_rejection(channel, tasks, json.dumps(task(REFUND)), requeue=True) == "pending"
-
-
-def test_retry_rejected_brings_the_retries_back(channel, tasks):
-    tasks.put(protect=True, retry_rejected=True, backoff={"kind": "fixed", "base_seconds": 3600})
-    assert status_after_rejection(channel, tasks, json.dumps(task(REFUND)), detail="KeyError: 'rate'\n" + NOTE) == "pending"
-
-
-def test_the_breaker_sees_final_failures(channel, tasks):
+def test_the_breaker_sees_final_failures(broker, tasks):
     tasks.put(protect=True, breaker={"min_outcomes": 2, "open_seconds": 3600})
     for _ in range(2):
-        assert status_after_rejection(channel, tasks, json.dumps(task(REFUND))) == "dead"
+        assert status_after(broker, tasks, "basic_nack", note=NOTE) == "dead"
     assert tasks.info()["breaker"]["state"] == "open"

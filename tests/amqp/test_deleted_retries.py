@@ -10,7 +10,7 @@ TEMPORARY = {"exclusive": {"exclusive": True}, "auto-delete": {"durable": True, 
 
 @pytest.fixture
 def server(start):
-    return start("--default.protect", "true", amqp="127.0.0.1:0")
+    return start("--default.protect", "true", "--default.retry_rejected", "true", amqp="127.0.0.1:0")
 
 
 def connect(server):

@@ -135,7 +135,7 @@ def test_final_rejections_accepts_only_true_and_is_not_stored(orders):
     orders.put(final_rejections=True)
     assert "final_rejections" not in orders.info()["policy"]
     refusal = orders.client.put(orders.path, {"final_rejections": False})
-    assert refusal.status == 400 and "retry_rejected" in refusal.json["errors"][0]["message"]
+    assert refusal.status == 422 and "retry_rejected" in refusal.json["errors"][0]["message"]
 
 
 def test_a_requeue_before_a_final_rejection_makes_no_second_cause(channel, orders):

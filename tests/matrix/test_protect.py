@@ -133,13 +133,13 @@ def test_a_retry_loop_keeps_its_own_count_and_delay(node, settings, is_multiplie
     assert (rounds != [0, 1, 2, 3]) == is_multiplied, rounds
 
 
-def test_an_outage_uses_few_rounds_of_a_retry_loop(node):
+def test_a_retry_loop_keeps_its_pace_in_an_outage(node):
     queue, rounds = retry_loop(node), []
     send(node, queue, "good", *["bad"] * 14)
     for _ in range(20):
         rounds += reject_bad(node, queue)
         node.advance(11)
-    assert max(rounds) <= 2 and node.call("GET", f"/queues/{queue}")["slowdown"], rounds
+    assert rounds == [count for count in range(20) for _ in range(14)] and "slowdown" not in node.call("GET", f"/queues/{queue}")
 
 
 @pytest.mark.parametrize("do_others_succeed", [True, False])

@@ -42,9 +42,8 @@ INCIDENTS = {
     "outage": Incident(stream(0, 130), {"good": 100}),
     "worker leaves": Incident({0: ["bad", "good"]}, {"bad": math.inf}, worker_leaves_at=4 * TICK),
 }
-# The differences that docs/guides/protect.md and docs/protocols/amqp.md state, with their remedies. Neither loses a message.
-DOCUMENTED = {("http max_retries 1", incident): ["repeated"] for incident in INCIDENTS} | {
-    ("amqp requeue", "slow among healthy"): ["unfinished"]}
+# The difference that docs/protocols/amqp.md states, with its remedies. It loses no message.
+DOCUMENTED = {("amqp requeue", "slow among healthy"): ["unfinished"]}
 
 
 class Run:

@@ -154,12 +154,12 @@ def test_the_bad_message_stays_alone_and_dies_of_its_attempts(node):
 
 
 def test_a_redriven_message_is_isolated_too(node):
-    scene = Scene(node, ["bad"], max_retries=1)
+    scene = Scene(node, ["bad"], max_retries=2)
     [message] = node.call("POST", f"/queues/{scene.queue}/claim", {"count": 1})["messages"]
     node.call("POST", f"/queues/{scene.queue}/messages/{message['id']}/fail", {"permanent": True})
     node.call("POST", f"/queues/{scene.queue}/messages/{message['id']}/replay")
     node.call("POST", f"/queues/{scene.queue}/messages", [{"payload": body} for body in HEALTHY])
-    scene.run(workers.Amqp091, nack_all, restarts=4)
+    scene.run(workers.Amqp091, nack_all, restarts=5)
     assert sorted(scene.done) == sorted(HEALTHY) and scene.dead() == ["bad"]
 
 

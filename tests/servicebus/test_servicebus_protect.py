@@ -34,4 +34,4 @@ def test_only_retry_rejected_retries_a_dead_letter_call(amqp, http, name, settle
     queue = create_queue(http, name, protect=True, **({"retry_rejected": True} if is_explicit else {}))
     queue.enqueue()
     settle(amqp, name)
-    assert [message["status"] for message in queue.all()] == ["pending" if is_explicit or settle is plain_rejected else "dead"]
+    assert [message["status"] for message in queue.all()] == ["pending" if is_explicit else "dead"]

@@ -52,11 +52,12 @@ def test_a_fifo_queue_resumes_no_later_with_batches_and_loses_nothing(raw, clien
 
 
 def test_few_groups_save_their_probes_for_a_long_outage(raw, client, name):
+    """The first two fail before the outage shows, and so use theirs at once."""
     queue, dead = protected_queue(raw, client, name, ".fifo")
-    for number in range(12):
-        queue.send(str(number), MessageGroupId=f"group-{number % 4}")
+    for number in range(15):
+        queue.send(str(number), MessageGroupId=f"group-{number % 5}")
     for _ in range(90):
-        for message in queue.receive():
+        for message in list(receive_all(queue)):
             queue.hide(message, 0)
         queue.pass_time(2)
     assert dead.counts == [0, 0, 0]

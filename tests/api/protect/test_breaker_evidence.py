@@ -250,17 +250,6 @@ def test_a_kept_attempt_is_used_before_the_message_expires(world, ttl_seconds, w
     assert [letter["reason"] for letter in queue.list(status="dead", limit=100)] == ["max_retries"] * 40
 
 
-def test_a_long_backoff_does_not_let_a_kept_attempt_expire(world):
-    queue, crew = fail_two_in_five(world, {"window_seconds": 3600}, ttl_seconds=60,
-                                   rules=[{"error": "Slow", "action": "retry", "backoff": {"kind": "fixed", "base_seconds": 100}}])
-    probe = queue.enqueue("bad probe")
-    for _ in range(65):
-        if len(crew.attempts_of(payload="bad probe")) == 2:
-            crew.error_classes["bad probe"] = "Slow"
-        crew.work(1, "good", "good", "good", "bad", "bad")
-    assert len(crew.attempts_of(payload="bad probe")) > 3 and queue.read(probe)["reason"] == "max_retries"
-
-
 def test_a_mask_does_not_change_which_errors_keep_an_attempt(world):
     queue, crew = fail_two_in_five(world, {"error": "*Boom"}, mask=["header.tenant"])
     crew.error_classes["bad probe"] = "no route to tenant-Boom"

@@ -206,3 +206,11 @@ def test_a_kept_message_can_be_redriven(world):
     queue.replay(message)
     queue.succeed(queue.claim())
     assert outcome(queue) == (0, 0) and queue.counts()["succeeded"] == 1
+
+
+def test_a_long_backoff_does_not_let_a_kept_attempt_expire(world):
+    queue = world.queue(protect=True, ttl_seconds=60, backoff={"kind": "fixed", "base_seconds": 100})
+    queue.enqueue()
+    assert queue.fail(queue.claim(), error_class="Timeout")["retry_count"] == 0
+    world.wait(59)
+    assert queue.claim()["attempt"] == 2
