@@ -161,8 +161,9 @@ struct settle {
     /* succeed, extend: also when its lease ran out since: while it waits again, or whoever has it now */
     bool is_late;
     bool is_void_after_replay; /* is_late does not reach across a replay, redrive or move */
-    bool is_stopping; /* extend: its worker is being stopped: the end of this lease counts not */
-    bool is_generic;  /* fail: the front end supplied the texts, so a known error replaces them */
+    bool
+        is_stopping; /* extend, release: its worker is being stopped (interrupt_message in delivery/failure.h) */
+    bool is_generic; /* fail: the front end supplied the texts, so a known error replaces them */
     bool is_delay_minimum;  /* fail: the backoff applies if it is longer than delay_ms */
     enum pushback pushback; /* fail, in a push queue */
     /* Of a failure, cut to their limits. A success in a push queue records `detail`. */

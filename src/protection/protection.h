@@ -8,9 +8,9 @@
  *    evidence yet. It counts unless the outage is evident.
  * P2 Suspended messages are probed one at a time (gate.h), each less and less often (probe_schedule.h). A success resumes two more.
  *    Both apply only to messages that can be delivered.
- * P3 Waiting is costly for a last delivery, and for a message that crashes its worker or blocks its key. It is needless after a defect. Such
- *    a message waits only while others are failing, in the queue or lately in its key. The retry after a first lost delivery waits only in
- *    an ordered queue with a delivery limit. A first loss beside other messages is free.
+ * P3 Waiting is costly for a last delivery, and for a message that has its own limit, crashes its worker or blocks its key. It is needless
+ *    after a defect. Such a message waits only while others are failing, in the queue or lately in its key. The retry after a first lost
+ *    delivery waits only in an ordered queue with a delivery limit. A first loss beside other messages is free.
  * P4 A worker that has failed four new messages in a row gets the newest and a random one in turn. After an unusual run of 12 s it is
  *    *slowed*: it gets only probes, until one succeeds. A new worker inherits that state from its host, or else from the queue.
  * P5 A retry prefers a second worker, host and version, and avoids a version that fails far more often than the others. If it lands
@@ -88,6 +88,7 @@ struct retry_facts {
     bool is_ordered, blocks_key;
     bool has_other_work;      /* the queue has other messages that no key holds back */
     bool is_blocked;          /* its key is parked, or has an earlier message */
+    bool has_own_limit;       /* so that each probe uses an attempt */
     bool is_last_attempt;     /* the one that is failing, or the next one */
     uint64_t deliveries_left; /* under its delivery limit, or its own max_retries */
 };

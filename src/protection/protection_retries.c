@@ -60,7 +60,7 @@ static bool is_waiting_harmful(const struct retry_facts *m) {
 
 /* How many messages must be failing, including this one, before it waits. */
 static uint64_t failing_needed(const struct retry_facts *m) {
-    if (is_waiting_harmful(m) || m->delivery->is_defect)
+    if (is_waiting_harmful(m) || m->delivery->is_defect || m->has_own_limit)
         return SEVERAL_MESSAGES;
     return is_last_delivery(m) ? 2 : 0;
 }

@@ -287,6 +287,7 @@ static struct settle settle_of(const struct dispatch *d) {
         .action = SETTLE_SUCCEED, .id = d->id, .lease = d->claim.lease, .delay_ms = d->delay_ms};
     if (d->result == DISPATCH_INTERRUPTED) {
         s.action = SETTLE_RELEASE;
+        s.is_stopping = true;
     } else if (d->result == DISPATCH_RELEASED) {
         s.action = d->delay_ms > 0 ? SETTLE_RELEASE : SETTLE_RETURN;
         s.tried = WAS_BUFFERED;

@@ -132,7 +132,7 @@ static void end_lease(struct engine *e, struct slot *s, int64_t now) {
         return;
     uint32_t successor = rewind_successor(e, s);
     if (slot_extra(&e->st, s)->is_excused)
-        release_message(e, s, now, 0, false);
+        interrupt_message(e, s, now);
     else
         fail_expired(e, s, now);
     rewind_after_failure(e, successor, now);

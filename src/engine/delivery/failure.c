@@ -4,6 +4,7 @@
 #include "engine/delivery/circuit.h"
 #include "engine/delivery/controller.h"
 #include "engine/delivery/failure_record.h"
+#include "engine/delivery/settle.h"
 #include "model/stacktrace/trace.h"
 
 /* What the breaker and the protection learn. The decision completes it. */
@@ -48,6 +49,20 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     end.excuse = d.excuse;
     controller_note_end(e, q, &end);
     buf_release(&f.task.name);
+}
+
+void interrupt_message(struct engine *e, struct slot *s, int64_t now) {
+    const struct attempt a = {.max_retries = (uint8_t)s->max_retries,
+                              .has_own_limit = s->has_own_max_retries};
+    const struct failure f = {
+        .outcome = OUTCOME_FAILED,
+        .is_generic = true,
+        .error_class = span_str("interrupted"),
+        .error = span_str("a shutdown interrupted the attempt, which may have had its effect")};
+    if (outcome_counts_every_run(&queue_at(&e->st, s->queue)->effective, &a))
+        fail_message(e, s, now, &f);
+    else
+        release_message(e, s, now, 0, false);
 }
 
 /* -- settlements ------------------------------------------------------------------------------- */

@@ -26,6 +26,8 @@ struct failure {
     struct span error_class, error, detail, fingerprint;
 };
 
-/* Both are for a message in processing. The item's action is SETTLE_FAIL, SETTLE_RETURN or SETTLE_REJECT. */
+/* All are for a message in processing. The item's action is SETTLE_FAIL, SETTLE_RETURN or SETTLE_REJECT. */
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *told);
 void fail_by_settlement(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
+/* The worker or the server was stopped during the attempt. That is a release, unless the message's limit is exact. */
+void interrupt_message(struct engine *e, struct slot *s, int64_t now);

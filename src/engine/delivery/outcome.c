@@ -223,8 +223,12 @@ static enum outcome return_counts_as(const struct effective_policy *p, const str
     return counts && !a->has_successor && (a->is_requeue || is_exact) ? OUTCOME_FAILED : a->outcome;
 }
 
+bool outcome_counts_every_run(const struct effective_policy *p, const struct attempt *a) {
+    return a->has_own_limit || (a->max_retries == 1 && !requeues_are_unlimited(p));
+}
+
 enum outcome outcome_counts_as(const struct effective_policy *p, const struct attempt *a) {
-    const bool is_exact = a->has_own_limit || (a->max_retries == 1 && !requeues_are_unlimited(p));
+    const bool is_exact = outcome_counts_every_run(p, a);
     switch (a->outcome) {
     case OUTCOME_REJECTED: {
         const bool is_asked = a->asks_retry && !a->is_marked_final && counts_refusals(p, a, false);

@@ -65,6 +65,8 @@ struct decision {
     bool is_outage_sign; /* the breaker counts it */
 };
 
+/* True if the message's max_retries is exact, so that a delivery which may have run uses an attempt even without a failure. */
+bool outcome_counts_every_run(const struct effective_policy *p, const struct attempt *a);
 /* What the outcome counts as. A rejection stays one, which is final, unless the queue or a framework's hook asks for a retry. It depends on
  * no rule, judgement or breaker. */
 enum outcome outcome_counts_as(const struct effective_policy *p, const struct attempt *a);

@@ -216,6 +216,13 @@ static bool is_unstarted(const struct settle *item) {
     return item->action == SETTLE_RELEASE && item->tried == WAS_BUFFERED;
 }
 
+/* A worker announces its shutdown with an extension, and releases what is still running when its grace period ends. */
+static bool is_interruption(const struct engine *e, const struct slot *s,
+                            const struct settle *item) {
+    return (item->is_stopping || slot_extra(&e->st, s)->is_excused) && item->delay_ms <= 0 &&
+           !is_unstarted(item);
+}
+
 static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
                             const struct settle *item) {
     const struct settle lost_retry = {
@@ -229,7 +236,10 @@ static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
         succeed_in_order(e, s, now, item);
         return;
     case SETTLE_RELEASE:
-        release_message(e, s, now, item->delay_ms, is_unstarted(item));
+        if (is_interruption(e, s, item))
+            interrupt_message(e, s, now);
+        else
+            release_message(e, s, now, item->delay_ms, is_unstarted(item));
         break;
     case SETTLE_EXTEND:
         extend(e, s, now, item);

@@ -59,6 +59,7 @@ struct retry_facts retry_facts_of(const struct engine *e, const struct slot *s,
                                 .blocks_key = slot_blocks_key(st, s),
                                 .has_other_work = unfinished > q->held + 1,
                                 .is_blocked = line_would_hold(st, s),
+                                .has_own_limit = s->has_own_max_retries,
                                 .is_last_attempt = x->retry_count + 1U >= s->max_retries,
                                 .deliveries_left =
                                     MIN(deliveries_left(st, s, d->is_lost), own_left)};

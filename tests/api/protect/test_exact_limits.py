@@ -1,7 +1,11 @@
 """A message's own `max_retries`, and any limit of 1, counts every delivery that may have run."""
+import socket
+
 import pytest
 
+from lib.client import Client
 from lib.crew import Crew
+from lib.observe import eventually
 
 NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
 PATIENT = [{"error": "Boom", "action": "retry", "max_retries": 9}]
@@ -53,3 +57,49 @@ def test_a_release_rule_still_uses_no_attempt(world):
     queue = world.queue(protect=True, rules=[{"error": "Http429", "action": "release", "delay_seconds": 0}])
     queue.enqueue(max_retries=1)
     assert queue.fail(queue.claim(), error_class="Http429")["status"] == "pending"
+
+
+@pytest.mark.parametrize("options, status", [({"max_retries": 1}, "dead"), ({}, "pending")])
+@pytest.mark.parametrize("end", ["release", "expiry"])
+def test_an_attempt_that_a_shutdown_interrupts_counts(world, options, status, end):
+    queue = world.queue(protect=True, lease_seconds=10)
+    queue.enqueue(**options)
+    message = queue.claim()
+    queue.extend(message, stopping=True)
+    queue.release(message) if end == "release" else world.wait(11)
+    found = queue.read(message)
+    assert (found["status"], found.get("error_class")) == (status, "interrupted" if options else None)
+
+
+@pytest.mark.parametrize("is_stopping, release", [(False, {}), (True, {"unstarted": True}), (True, {"delay_seconds": 5})])
+def test_a_declared_release_uses_no_attempt(world, is_stopping, release):
+    queue = world.queue(protect=True)
+    queue.enqueue(max_retries=1)
+    message = queue.claim()
+    queue.extend(message, stopping=is_stopping)
+    assert queue.release(message, **release)["status"] == "pending"
+
+
+@pytest.mark.parametrize("kill", [False, True])
+def test_a_webhook_call_that_a_restart_interrupts_counts(start, kill):
+    server = start("--push-allow", "127.0.0.1")
+    with socket.create_server(("127.0.0.1", 0)) as endpoint:
+        queue = Client(server).queue("payouts")
+        queue.put(push={"url": f"http://127.0.0.1:{endpoint.getsockname()[1]}/"})
+        payout = queue.enqueue(max_retries=1)
+        endpoint.settimeout(30)
+        with endpoint.accept()[0] as call:
+            assert call.recv(4) == b"POST"
+            server.restart(kill=kill)
+            queue = Client(server).queue("payouts")
+            eventually(lambda: queue.read(payout)["status"] == "dead")
+    assert (queue.read(payout)["error_class"], queue.read(payout)["deliveries"]) == ("interrupted", 1)
+
+
+def test_a_lone_message_keeps_its_backoff(world):
+    queue = world.queue(protect=True)
+    queue.enqueue(max_retries=5)
+    for wait in 2, 4, 8, 16:
+        assert queue.fail(queue.claim(), error_class="Timeout")["retry_after"] == world.time(wait)
+        world.wait(wait)
+    assert queue.fail(queue.claim())["status"] == "dead"

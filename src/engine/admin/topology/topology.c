@@ -601,7 +601,7 @@ static bool give_back(struct engine *e, struct queue *q, int64_t now, uint32_t *
             return false;
         health_note_delivery(e, s, false); /* the restart has lost that note */
         if (q->effective.is_push)          /* its call may have arrived */
-            release_message(e, s, now, 0, false);
+            interrupt_message(e, s, now);
         else
             fail_by_settlement(e, s, now, &nothing);
         --*budget;
