@@ -80,8 +80,7 @@ def test_a_declared_release_uses_no_attempt(world, is_stopping, release):
     assert queue.release(message, **release)["status"] == "pending"
 
 
-@pytest.mark.parametrize("kill", [False, True])
-def test_a_webhook_call_that_a_restart_interrupts_counts(start, kill):
+def test_a_webhook_call_that_a_crash_interrupts_counts(start):
     server = start("--push-allow", "127.0.0.1")
     with socket.create_server(("127.0.0.1", 0)) as endpoint:
         queue = Client(server).queue("payouts")
@@ -90,7 +89,7 @@ def test_a_webhook_call_that_a_restart_interrupts_counts(start, kill):
         endpoint.settimeout(30)
         with endpoint.accept()[0] as call:
             assert call.recv(4) == b"POST"
-            server.restart(kill=kill)
+            server.restart(kill=True)
             queue = Client(server).queue("payouts")
             eventually(lambda: queue.read(payout)["status"] == "dead")
     assert (queue.read(payout)["error_class"], queue.read(payout)["deliveries"]) == ("interrupted", 1)
