@@ -511,6 +511,13 @@ int64_t broker_deliveries_left(struct broker *b, const struct broker_queue *q,
                : limit + 1 - (x->deliveries - x->deliveries_before - x->untried);
 }
 
+/* No message of this world has its own max_retries. An x-delivery-limit of 0 allows one delivery. */
+static bool has_exact_limit(struct broker *b, const struct broker_queue *q,
+                            const struct broker_message *x) {
+    const struct broker_policy *policy;
+    return x->max_retries == 1 || broker_settings(b, q, &policy).limit == 0;
+}
+
 void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, bool permanent,
                  bool has_error) {
     struct broker_queue *q = broker_queue_of(r->b, x->queue);
@@ -519,7 +526,7 @@ void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, 
         return;
     x->is_alone = false;
     int64_t left = broker_deliveries_left(r->b, q, x);
-    bool is_spared = is_lease && x->in_company;
+    bool is_spared = is_lease && x->in_company && !has_exact_limit(r->b, q, x);
     if (!permanent && is_last && is_spared && left > 0) {
         /* Perhaps it was another one: it gets one more chance, alone. */
         if (x->retry_count + 2 <= x->max_retries)

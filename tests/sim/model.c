@@ -311,7 +311,8 @@ static void hand_out(struct run *r, struct model_message *x, bool in_company) {
     x->in_company = in_company;
     if (!x->expires_at && x->redrive_count && x->deliveries == x->deliveries_before && x->ttl_ms)
         x->expires_at = op->now + x->ttl_ms;
-    x->is_excused = false;
+    x->is_excused = x->was_extended = false;
+    x->claimed_at = op->now;
     x->deliveries++;
     q->alone_claims += x->is_alone;
     q->probes_out += q->breaker == BREAKER_HALF_OPEN;
@@ -454,6 +455,7 @@ static void settle_one(struct run *r, struct model_message *x, const struct op_i
         return;
     case SETTLE_EXTEND:
         x->is_excused = item->is_stopping;
+        x->was_extended |= now - x->updated_at >= MODEL_RECEIPT_MS;
         x->next_at =
             now + (item->lease_ms ? item->lease_ms : r->m->queues[x->queue].policy.lease_ms);
         break;
@@ -679,8 +681,10 @@ void model_apply(struct model *m, struct op *op, struct engine *look, struct out
 void model_restart(struct model *m) {
     m->back_at = m->away_ms = m->away_sum_ms = 0;
     model_turns_restart(m);
-    for (size_t i = 0; i < m->message_count; i++)
+    for (size_t i = 0; i < m->message_count; i++) {
         touch(&m->messages[i], m->messages[i].updated_at);
+        m->messages[i].was_extended = false;
+    }
     for (int i = 0; i < MODEL_QUEUES; i++) {
         struct model_queue *q = &m->queues[i];
         memset(&q->outcomes, 0, sizeof q->outcomes);

@@ -188,10 +188,11 @@ struct model_message {
     uint8_t error_worker, error_version;
     size_t story;
     /* since it died: */
-    bool is_alone;   /* near its limit after a lease that ran out: handed out alone */
-    bool in_company; /* processing: not the only one of its claim */
-    bool is_excused; /* processing: the end of its lease is no failure */
-    int64_t died_at, first_failed_at;
+    bool is_alone;     /* near its limit after a lease that ran out: handed out alone */
+    bool in_company;   /* processing: not the only one of its claim */
+    bool is_excused;   /* processing: the end of its lease is no failure */
+    bool was_extended; /* processing: by an extension that the engine has noted since its start */
+    int64_t claimed_at, died_at, first_failed_at;
     uint64_t dead_seq;
     uint8_t death_version;
     uint32_t exempt_deliveries; /* ended while the breaker was not closed; reset with the next */

@@ -73,8 +73,13 @@ bool model_breaker_due(struct run *r, int queue) {
     return !is_due || model_breaker_turn(r, queue, BREAKER_HALF_OPEN, 0);
 }
 
+/* The claims of this world name no worker id, so the engine must read their time from the log. While the breaker is closed, it does so only
+ * after a noted extension, and otherwise takes the time of the last change. */
 bool model_breaker_ignores(const struct model *m, const struct model_message *x) {
-    return x->updated_at < m->queues[x->queue].breaker_at;
+    const struct model_queue *q = &m->queues[x->queue];
+    const bool reads_claim =
+        q->breaker != BREAKER_CLOSED || (q->policy.breaker.is_on && x->was_extended);
+    return (reads_claim ? x->claimed_at : x->updated_at) < q->breaker_at;
 }
 
 static void probe_outcome(struct run *r, int queue, bool is_good, uint32_t tag) {

@@ -167,7 +167,8 @@ static enum reason count_failure(const struct model *m, struct model_message *x,
     return REASON_NONE;
 }
 
-bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message *x) {
+/* The limit and the backoff that apply if the lease expires and uses an attempt. */
+static struct meaning meaning_of_expiry(const struct model *m, const struct model_message *x) {
     const struct model_queue *q = &m->queues[x->queue];
     struct meaning v = {.max_retries = x->max_retries, .backoff = q->policy.backoff};
     struct rule rule;
@@ -175,6 +176,16 @@ bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message
         v.max_retries = retry_limit(x, rule.max_retries);
         v.backoff = rule.has_backoff ? rule.backoff : v.backoff;
     }
+    return v;
+}
+
+bool lease_has_exact_limit(const struct model *m, const struct model_message *x) {
+    const struct meaning v = meaning_of_expiry(m, x);
+    return has_exact_limit(m, x, &v);
+}
+
+bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message *x) {
+    struct meaning v = meaning_of_expiry(m, x);
     struct model_message then = *x;
     if (count_failure(m, &then, &v, true, x->in_company) != REASON_NONE)
         return true;

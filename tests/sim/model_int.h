@@ -3,6 +3,9 @@
 
 #include "sim/model.h"
 
+#define MODEL_RECEIPT_MS                                                                           \
+    250 /* the engine does not note an extension that follows the last change sooner */
+
 struct run {
     struct model *m;
     struct op *op;
@@ -92,6 +95,8 @@ void die_waiting(struct run *r, struct model_message *x, enum reason reason);
 bool is_at_delivery_limit(const struct model *m, const struct model_message *x);
 /* Whether what the engine says of an expired lease has to be asked for: did it cost an attempt? */
 bool is_doubtful(const struct model *m, const struct model_message *x, uint32_t tag);
+/* True if the expiry of its lease uses an attempt even while the breaker is not closed. */
+bool lease_has_exact_limit(const struct model *m, const struct model_message *x);
 /* If its lease ends now, and that costs an attempt, it is not back at once. */
 bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message *x);
 

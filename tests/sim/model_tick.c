@@ -43,8 +43,9 @@ static struct looked look_at(struct run *r, const struct model_message *x) {
 }
 
 /* Those that cost an attempt ended first: after them the breaker was open. Of one that moved on at once
- * it is not known any more, and follows from the others. An outdated one cannot have been the one that opened it. */
-enum lease { NOT_DUE, COSTS_OUTDATED, COSTS, UNKNOWN, COSTS_NOTHING };
+ * it is not known any more, and follows from the others. An outdated one cannot have been the one that opened it. A lease under an
+ * exact limit costs an attempt in any state of the breaker, so it follows those that need it closed and precedes those that need it open. */
+enum lease { NOT_DUE, COSTS_OUTDATED, COSTS, UNKNOWN, EXACT, COSTS_NOTHING };
 
 static bool has_opened(struct run *r, int queue) {
     struct queue_view v;
@@ -102,6 +103,9 @@ static void leases_end(struct run *r) {
         }
         leases[i] = COSTS;
         if (!is_doubtful(m, x, MODEL_LEASE_TAG))
+            continue;
+        leases[i] = EXACT;
+        if (lease_has_exact_limit(m, x))
             continue;
         leases[i] = COSTS_NOTHING;
         if (m->queues[x->queue].breaker == BREAKER_CLOSED)
