@@ -23,6 +23,26 @@ static bool has_ended(struct world *w, const struct fleet_job *job) {
 
 /* -- the end of a delivery ------------------------------------------------------------------- */
 
+static bool has_exact_retries(const struct fleet_job *job) {
+    return job->has_own_limit || job->max_retries == 1;
+}
+
+static bool has_exact_limit(const struct delivery_ledger *l, const struct fleet_job *job) {
+    return has_exact_retries(job) || l->policy.deliveries_max == 1;
+}
+
+/* The message has survived a failure. */
+static void check_exact_limit(struct world *w, const struct delivery_ledger *l,
+                              const struct fleet_job *job) {
+    if (l->policy.deliveries_max == 1)
+        world_fail(w, "D11: message %" PRIu64 " survived a failure under a delivery limit of 1",
+                   job->id);
+    if (has_exact_retries(job) && job->retry_count != job->failures)
+        world_fail(w,
+                   "D11: message %" PRIu64 " has used %u of exactly %u attempts after %u failures",
+                   job->id, job->retry_count, job->max_retries, job->failures);
+}
+
 static void end_delivery(struct delivery_ledger *l, struct fleet_job *job, bool is_exempt) {
     job->is_in_flight = false;
     job->worker->busy -= job->worker->pid == job->pid;
@@ -33,6 +53,7 @@ static void end_delivery(struct delivery_ledger *l, struct fleet_job *job, bool 
 static void check_failure(struct world *w, struct delivery_ledger *l, struct fleet_job *job,
                           bool is_exempt, bool is_reported) {
     l->host_failed_at[job->worker->host] = w->now;
+    job->failures++;
     if (has_ended(w, job))
         return;
     const unsigned count = engine_message_retries(w->engine, DELIVERY_QUEUE, job->id);
@@ -41,6 +62,7 @@ static void check_failure(struct world *w, struct delivery_ledger *l, struct fle
         world_fail(w, "D2: message %" PRIu64 " went from %u to %u of %u failures", job->id,
                    job->retry_count, count, job->max_retries);
     job->retry_count = (uint8_t)count;
+    check_exact_limit(w, l, job);
     if (has_counted || (is_reported && !is_exempt))
         job->due_at = w->now + backoff_delay_ms(&l->policy.backoff, MAX(count, 1), 0);
     if (!has_counted && job->expires_at != 0 && job->due_at >= job->expires_at)
@@ -81,7 +103,7 @@ static void reconcile(struct world *w, struct delivery_ledger *l, enum ledger_ca
             if (cause != AFTER_PURGE && job->worker->pid == job->pid)
                 world_fail(w, "D9: message %" PRIu64 " was taken from its worker", job->id);
             world_note(w, "%" PRIu64 " lost its lease", job->id);
-            end_delivery(l, job, is_exempt);
+            end_delivery(l, job, is_exempt && !has_exact_limit(l, job));
             check_failure(w, l, job, is_exempt, false);
         }
         if (exists && (state == STATE_PENDING || state == STATE_PROCESSING))
@@ -184,7 +206,7 @@ struct fleet_job *ledger_note_delivery(struct world *w, struct delivery_ledger *
 void ledger_note_result(struct world *w, struct delivery_ledger *l, struct fleet_job *job) {
     const struct fleet_job settled = *job;
     const bool is_exempt = l->breaker.state != BREAKER_CLOSED;
-    end_delivery(l, job, is_exempt);
+    end_delivery(l, job, is_exempt && !(job->result == JOB_FAILS && has_exact_limit(l, job)));
     if (job->result == JOB_FAILS)
         check_failure(w, l, job, is_exempt, true);
     if (job->result == JOB_SUCCEEDS) {

@@ -15,7 +15,8 @@
 #define RECOVERY_MS (20 * MINUTE_MS) /* D7 */
 #define PICK(w, ...) pick(w, (int[]){__VA_ARGS__}, sizeof((int[]){__VA_ARGS__}) / sizeof(int))
 enum { CAPACITY_MAX = 4, BACKLOG_MAX = 200, BURST = 40, TICKS_MAX = 1000 };
-enum { SATURATING = -1 }; /* traffic that keeps new messages waiting */
+enum { OWN_LIMITS_FIRST_SEED = 10000 }; /* the recorded seeds below it depend on their course */
+enum { SATURATING = -1 };               /* traffic that keeps new messages waiting */
 
 enum incident { CALM, OUTAGE, PARTIAL_OUTAGE, FLAKY, BUG, BAD_HOST, BAD_VERSION, BAD_KEY };
 static const char *const INCIDENTS[] = {"calm", "outage",   "partial outage", "flaky",
@@ -50,14 +51,25 @@ static int pick(struct world *w, const int *values, size_t count) {
 
 /* -- producers and workers ------------------------------------------------------------------- */
 
+/* The next message's own max_retries, or 0. Every fifth message has one, from 1 to 4. */
+static uint8_t next_own_limit(const struct world *w) {
+    const bool has_own_limits =
+        w->seed >= OWN_LIMITS_FIRST_SEED || w->control == CONTROL_OWN_LIMIT_OMITTED;
+    return (uint8_t)(has_own_limits && ledger.accepted % 5 == 0 ? 1 + ledger.accepted / 5 % 4 : 0);
+}
+
 static void enqueue(struct world *w, unsigned key, bool has_priority, int64_t ttl_ms) {
     const bool is_bad = fleet.incident == BUG && below(w, 100) < fleet.percent;
     const uint8_t priority = (uint8_t)(has_priority ? below(w, 3) : 0);
     const char name = (char)('a' + key);
+    const uint8_t own_limit = next_own_limit(w);
+    const bool omits_limit =
+        w->control == CONTROL_OWN_LIMIT_OMITTED && own_limit == ledger.policy.max_retries;
     const struct message_new m = {.payload = span_str("payload"),
                                   .key =
                                       span_of(&name, key != 0 && w->control != CONTROL_KEY_OMITTED),
                                   .priority = w->control == CONTROL_PRIORITY_OMITTED ? 0 : priority,
+                                  .max_retries = omits_limit ? 0 : own_limit,
                                   .delay_ms = -1,
                                   .ttl_ms = ttl_ms};
     struct enqueued done;
@@ -67,7 +79,8 @@ static void enqueue(struct world *w, unsigned key, bool has_priority, int64_t tt
         (struct fleet_job){.id = done.id,
                            .key = key,
                            .priority = priority,
-                           .max_retries = ledger.policy.max_retries,
+                           .max_retries = own_limit ? own_limit : ledger.policy.max_retries,
+                           .has_own_limit = own_limit != 0,
                            .nature = is_bad ? fleet.symptom : JOB_SUCCEEDS,
                            .expires_at = ttl_ms ? w->now + ttl_ms : 0};
 }
@@ -255,8 +268,10 @@ static void restart_server(struct world *w) {
 
 static void put_policy(struct world *w, int outage_percent) {
     struct policy p = ledger.policy;
-    p.deliveries_max += p.deliveries_max && w->control == CONTROL_DELIVERY_ADDED;
-    p.max_retries = (uint8_t)(p.max_retries + (w->control == CONTROL_ATTEMPT_ADDED));
+    p.deliveries_max += p.deliveries_max > 1 && w->control == CONTROL_DELIVERY_ADDED;
+    p.deliveries_max += p.deliveries_max == 1 && w->control == CONTROL_SINGLE_DELIVERY_DOUBLED;
+    p.max_retries =
+        (uint8_t)(p.max_retries + (p.max_retries > 1 && w->control == CONTROL_ATTEMPT_ADDED));
     p.processing_max = w->control == CONTROL_WORKERS_IDLE;
     p.breaker.probes -= p.breaker.probes > 1 && w->control == CONTROL_PROBE_OMITTED;
     char extensions[96];

@@ -1,7 +1,8 @@
 /* The world of workers and incidents: one queue with `protect`, a circuit breaker, both or neither. No rule is modelled. A ledger
  * outside the engine (delivery_ledger.c) checks these promises:
  *
- * D1 A message gets at most max_deliveries deliveries, apart from those that end while the breaker is not closed.
+ * D1 A message gets at most max_deliveries deliveries, apart from those that end while the breaker is not closed. A failure under
+ *    an exact limit (D11) is never exempt.
  * D2 It dies of its failures exactly when max_retries of them have counted.
  * D3 While the breaker is closed, at most free_failures_max() of its reported failures are free in one run of the server.
  * D4 No retry is delivered before its backoff, unless its failure was free and it would expire first.
@@ -11,7 +12,8 @@
  * D8 A worker does not idle beside a new message: at all if it is proven healthy, and otherwise for long.
  * D9 A message ends only by a success, a purge or a declared limit, and the queue's totals agree with the ledger.
  * D10 Only an operator or the current probes close a breaker. The exception is a success before its first half-open state, which may
- *    show that one worker or key had opened it. */
+ *    show that one worker or key had opened it.
+ * D11 A message with its own max_retries, or under a limit of 1, never fails more often than that limit. An expired lease is a failure. */
 #pragma once
 
 #include "sim/world.h"
@@ -39,8 +41,9 @@ struct fleet_job {
     uint64_t id;
     unsigned key; /* 0 = none */
     uint8_t priority, max_retries, retry_count;
+    bool has_own_limit;
     enum job_ending nature; /* its result outside an incident */
-    uint32_t deliveries, limited_deliveries, free_failures;
+    uint32_t deliveries, limited_deliveries, failures, free_failures;
     int64_t due_at, expires_at;
     /* The latest delivery. Its worker has died if that has another pid now. */
     bool is_in_flight;

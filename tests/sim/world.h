@@ -127,10 +127,10 @@ enum control {
     CONTROL_POSITION_LOST = CONTROL_SCHEDULES,
     CONTROL_POSITION_AHEAD,
     CONTROL_MISSED_UNCOUNTED,
-    /* delivery_world.c, for D1 to D10: */
+    /* delivery_world.c, for D1 to D11: */
     CONTROL_DELIVERY,
-    CONTROL_DELIVERY_ADDED = CONTROL_DELIVERY, /* max_deliveries is one higher */
-    CONTROL_ATTEMPT_ADDED,                     /* max_retries is one higher */
+    CONTROL_DELIVERY_ADDED = CONTROL_DELIVERY, /* a max_deliveries above 1 is one higher */
+    CONTROL_ATTEMPT_ADDED,                     /* a max_retries above 1 is one higher */
     CONTROL_OUTAGE_PROLONGED,                  /* outage_seconds is always an hour */
     CONTROL_BACKOFF_SKIPPED,                   /* retries are due at once */
     CONTROL_KEY_OMITTED,                       /* messages lose their keys */
@@ -139,6 +139,8 @@ enum control {
     CONTROL_WORKERS_IDLE,                      /* one message is processed at a time */
     CONTROL_PURGE_UNNOTICED,                   /* messages vanish */
     CONTROL_PROBE_OMITTED,                     /* the breaker closes one probe early */
+    CONTROL_OWN_LIMIT_OMITTED,       /* a message inherits a max_retries that equals its own */
+    CONTROL_SINGLE_DELIVERY_DOUBLED, /* a max_deliveries of 1 becomes 2 */
     /* uid_world.c, for I1, I3 and I4: */
     CONTROL_UIDS,
     CONTROL_UID_DROPPED = CONTROL_UIDS, /* an edited copy is not indexed */
