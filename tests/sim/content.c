@@ -226,6 +226,8 @@ static const struct cause *cause_of(uint32_t tag) {
 struct span model_error(uint32_t tag) {
     if (tag == MODEL_LEASE_TAG)
         return span_str("the lease ran out before the message was settled");
+    if (tag == MODEL_INTERRUPTED_TAG)
+        return span_str("a shutdown interrupted the attempt, which may have had its effect");
     if (is_cause(tag))
         return span_str(cause_of(tag)->error);
     return text_of(tag % 37 == 0 ? LIMIT_ERROR - 5 + tag % 11 : tag % 60, tag);
@@ -234,13 +236,15 @@ struct span model_error(uint32_t tag) {
 struct span model_error_class(uint32_t tag) {
     if (tag == MODEL_LEASE_TAG)
         return span_str("lease_expired");
+    if (tag == MODEL_INTERRUPTED_TAG)
+        return span_str("interrupted");
     if (is_cause(tag))
         return span_str(cause_of(tag)->class);
     return text_of(tag % 41 == 0 ? LIMIT_ERROR_CLASS - 5 + tag % 11 : tag % 20, tag + 1);
 }
 
 struct span model_detail(uint32_t tag) {
-    if (tag == MODEL_LEASE_TAG)
+    if (tag == MODEL_LEASE_TAG || tag == MODEL_INTERRUPTED_TAG)
         return (struct span){0};
     if (is_cause(tag))
         return span_str(cause_of(tag)->detail);
@@ -248,7 +252,7 @@ struct span model_detail(uint32_t tag) {
 }
 
 struct span model_fingerprint(uint32_t tag) {
-    if (tag == MODEL_LEASE_TAG)
+    if (tag == MODEL_LEASE_TAG || tag == MODEL_INTERRUPTED_TAG)
         return (struct span){0};
     if (is_cause(tag))
         return span_str(cause_of(tag)->fingerprint);

@@ -71,6 +71,7 @@ struct span headers_bytes(unsigned slot, const struct content *c);
 #define CAUSES 8
 uint32_t cause_tag(unsigned cause, uint32_t wording);
 #define MODEL_LEASE_TAG UINT32_C(0x7fffffff) /* the texts of an expired lease */
+#define MODEL_INTERRUPTED_TAG UINT32_C(0x7ffffffe)
 
 /* As given: may be too long; valid for ever. */
 struct span model_error(uint32_t tag);

@@ -97,6 +97,10 @@ bool is_at_delivery_limit(const struct model *m, const struct model_message *x);
 bool is_doubtful(const struct model *m, const struct model_message *x, uint32_t tag);
 /* True if the expiry of its lease uses an attempt even while the breaker is not closed. */
 bool lease_has_exact_limit(const struct model *m, const struct model_message *x);
+/* A shutdown of its worker excuses no attempt. */
+static inline bool counts_every_run(const struct model_message *x) {
+    return x->has_own_max_retries || x->max_retries == 1;
+}
 /* If its lease ends now, and that costs an attempt, it is not back at once. */
 bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message *x);
 

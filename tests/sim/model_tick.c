@@ -96,7 +96,7 @@ static void leases_end(struct run *r) {
         leases[i] = NOT_DUE;
         if (x->state != STATE_PROCESSING || !lease_is_over(r, x) || !was_done(r, x))
             continue;
-        if (x->is_excused) {
+        if (x->is_excused && !counts_every_run(x)) {
             if (next_frame(r))
                 release_excused(r, &m->messages[i]);
             continue;

@@ -131,8 +131,8 @@ static void end_lease(struct engine *e, struct slot *s, int64_t now) {
     if (renew_ended_lease(e, s, now))
         return;
     uint32_t successor = rewind_successor(e, s);
-    if (slot_extra(&e->st, s)->is_excused)
-        interrupt_message(e, s, now);
+    if (slot_extra(&e->st, s)->is_excused && !message_counts_every_run(e, s))
+        release_message(e, s, now, 0, false);
     else
         fail_expired(e, s, now);
     rewind_after_failure(e, successor, now);

@@ -51,15 +51,18 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     buf_release(&f.task.name);
 }
 
-void interrupt_message(struct engine *e, struct slot *s, int64_t now) {
+bool message_counts_every_run(const struct engine *e, const struct slot *s) {
     const struct attempt a = {.max_retries = (uint8_t)s->max_retries,
                               .has_own_limit = s->has_own_max_retries};
+    return outcome_counts_every_run(&queue_at(&e->st, s->queue)->effective, &a);
+}
+
+void interrupt_message(struct engine *e, struct slot *s, int64_t now) {
     const struct failure f = {
         .outcome = OUTCOME_FAILED,
-        .is_generic = true,
         .error_class = span_str("interrupted"),
         .error = span_str("a shutdown interrupted the attempt, which may have had its effect")};
-    if (outcome_counts_every_run(&queue_at(&e->st, s->queue)->effective, &a))
+    if (message_counts_every_run(e, s))
         fail_message(e, s, now, &f);
     else
         release_message(e, s, now, 0, false);

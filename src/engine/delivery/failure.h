@@ -31,3 +31,5 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
 void fail_by_settlement(struct engine *e, struct slot *s, int64_t now, const struct settle *item);
 /* The worker or the server was stopped during the attempt. That is a release, unless the message's limit is exact. */
 void interrupt_message(struct engine *e, struct slot *s, int64_t now);
+/* See outcome_counts_every_run. */
+bool message_counts_every_run(const struct engine *e, const struct slot *s);

@@ -60,15 +60,17 @@ def test_a_release_rule_still_uses_no_attempt(world):
 
 
 @pytest.mark.parametrize("options, status", [({"max_retries": 1}, "dead"), ({}, "pending")])
-@pytest.mark.parametrize("end", ["release", "expiry"])
-def test_an_attempt_that_a_shutdown_interrupts_counts(world, options, status, end):
+@pytest.mark.parametrize("error_class", ["interrupted", "lease_expired"])
+def test_an_attempt_that_a_shutdown_interrupts_counts(world, options, status, error_class):
     queue = world.queue(protect=True, lease_seconds=10)
     queue.enqueue(**options)
     message = queue.claim()
     queue.extend(message, stopping=True)
-    queue.release(message) if end == "release" else world.wait(11)
+    if error_class == "interrupted":
+        queue.release(message)
+    world.wait(11)
     found = queue.read(message)
-    assert (found["status"], found.get("error_class")) == (status, "interrupted" if options else None)
+    assert (found["status"], found.get("error_class")) == (status, error_class if options else None)
 
 
 @pytest.mark.parametrize("is_stopping, release", [(False, {}), (True, {"unstarted": True}), (True, {"delay_seconds": 5})])
