@@ -157,8 +157,7 @@ static bool add_legacy_member(const struct setting *setting, const char *text, s
         return strcmp(text, "true") == 0 ||
                trouble_say(
                    t,
-                   "is always true; to retry rejected messages, write instead:\n  " DEFAULT_SETTING_PREFIX
-                   "retry_rejected = true");
+                   "is always true. Remove it, and set retry_rejected on each queue whose rejected messages may run again");
     if (setting->id == SET_OBJECTIVES_DEFAULT) {
         json_add_name(span_str("objectives"), out);
         return read_legacy_objectives(text, out, t);

@@ -55,8 +55,9 @@ void doctor_check_retries(struct check *c) {
         return;
     if (retries <= 1) {
         buf_add_str(&c->fact, "max_retries is 1: failed messages are never retried");
-        buf_add_str(&c->fix,
-                    "set max_retries: 5 with a backoff, and add rules for permanent errors");
+        buf_add_str(
+            &c->fix,
+            "if its jobs may run twice, set max_retries: 5 with a backoff, and add rules for permanent errors");
     } else {
         buf_printf(&c->fact, "%s is %u: a message that cannot succeed is attempted %u times",
                    limit.name, limit.count, limit.count);

@@ -3,7 +3,7 @@ import pytest
 
 from matrix import places
 from matrix.adapters import Amqp, Http, PubSub, ServiceBus, Sqs
-from matrix.cell import numbers
+from matrix.cell import Node, numbers
 
 CASES = [(Http, places.in_place), (Amqp, places.exchange), (Sqs, places.redrive_policy), (PubSub, places.dead_letter_topic),
          (ServiceBus, places.in_place)]
@@ -156,3 +156,16 @@ def test_a_worker_that_alone_republishes_every_task_is_slowed(node, do_others_su
             suspect.ack(queue, delivery)
         node.advance(2)
     assert ("slowdown" in node.call("GET", f"/queues/{queue}")) == do_others_succeed
+
+
+@pytest.mark.parametrize("flags, policy, status", [
+    ([], {}, "dead"), ([], {"retry_rejected": True}, "pending"), (["--default.retry_rejected=true"], {}, "pending"),
+    (["--default.retry_rejected=true", "--default.final_rejections=true"], {}, "pending"),
+    (["--default.retry_rejected=true"], {"retry_rejected": False}, "dead")], ids=str)
+def test_retry_rejected_means_the_same_as_a_server_default(start, flags, policy, status):
+    own = Node(start("--default.protect=true", *flags, amqp="127.0.0.1:0"))
+    own.call("PUT", "/queues/orders", policy)
+    own.call("POST", "/queues/orders/messages", {"payload": "bad"})
+    assert reject_bad(own, "orders") == [0]
+    assert [message["status"] for message in own.call("GET", "/queues/orders/messages")["messages"]] == [status]
+    own.disconnect()

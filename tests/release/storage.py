@@ -110,6 +110,8 @@ def picture(c):
 
 # Seen since the start only, or told of the program itself.
 NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version", "product_version"}
+# Dropped from a policy, because rejections are always final.
+RETIRED = {"final_rejections"}
 
 
 def reworded(old, where):
@@ -131,7 +133,7 @@ def differences(old, new, where=""):
     """What the old program said and the new one doesn't say alike. New members are none."""
     if isinstance(old, dict) and isinstance(new, dict):
         for name, value in old.items():
-            if name in NOT_STORED or counts_for_source(name, old, new):
+            if name in NOT_STORED | RETIRED or counts_for_source(name, old, new):
                 continue
             if name not in new:
                 yield f"{where}.{name}: gone, was {value!r}"

@@ -148,3 +148,14 @@ def test_a_line_with_its_built_in_value_is_no_difference(lines, expected, broker
     nodes = [Server(tmp_path / name, *flags(broker, topic, name), f"--token={TOKEN}", *options(settings))
              for name, settings in (("a", lines), ("b", {"sqs-region": "elsewhere"}))]
     assert find_differences(*nodes) == ["sqs-region", *expected]
+
+
+@pytest.mark.parametrize("value", [True, False])
+def test_a_queue_with_final_rejections_can_still_be_changed(value, tmp_path):
+    with Released(build(PREVIOUS) / "build/nixie", tmp_path / "data") as old:
+        policy = {"protect": True, "final_rejections": value, "outage_seconds": 60}
+        assert Client(old).raw("PUT", "/queues/orders", json.dumps(policy).encode(), {"Content-Type": "application/json"}).status == 201
+    with Server(tmp_path / "data") as new:
+        client = Client(new)
+        for reply in client.get("/queues/orders"), client.patch("/queues/orders", {"owner": "ann"}):
+            assert {name: reply.json["policy"].get(name) for name in policy} == policy | {"final_rejections": None}

@@ -13,8 +13,8 @@ static const char *const defects[] = {
     "RecordInvalid", "ZodError",
     /* Python, JavaScript, Ruby and PHP */
     "ArgumentError", "AssertionError", "AttributeError", "DivisionByZeroError", "IndexError",
-    "KeyError", "NameError", "NoMethodError", "RangeError", "ReferenceError", "TypeError",
-    "UnboundLocalError", "ValueError", "ZeroDivisionError",
+    "InvalidOperation", "KeyError", "NameError", "NoMethodError", "RangeError", "ReferenceError",
+    "TypeError", "UnboundLocalError", "Unicode*Error", "ValueError", "ZeroDivisionError",
     /* The JVM */
     "ArithmeticException", "ClassCastException", "IllegalArgumentException",
     "*IndexOutOfBoundsException", "NullPointerException", "NumberFormatException",

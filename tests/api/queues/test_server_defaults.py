@@ -284,3 +284,9 @@ def test_a_change_that_drops_a_default_objective_says_so(site, text, own, warns)
         codes = [warning["code"] for warning in s.put(name, objectives=own).get("warnings", [])]
         assert codes == ["default_objectives_dropped"] * warns
         assert "warnings" not in s.put(name, objectives=own, owner="billing")
+
+
+def test_final_rejections_accepts_only_true():
+    assert run("serve", "--check", "--default.final_rejections=true").returncode == 0
+    refused = run("serve", "--check", "--default.final_rejections=false")
+    assert refused.returncode == 2 and "set retry_rejected on each queue" in refused.stderr
