@@ -110,8 +110,11 @@ def picture(c):
 
 # Seen since the start only, or told of the program itself.
 NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version", "product_version"}
-# Dropped from a policy, because rejections are always final.
-RETIRED = {"final_rejections"}
+
+
+def is_retired(name, old):
+    """`final_rejections` is dropped from a policy, which changes its ETag."""
+    return name == "final_rejections" or (name == "etag" and "final_rejections" in old.get("policy", {}))
 
 
 def reworded(old, where):
@@ -133,7 +136,7 @@ def differences(old, new, where=""):
     """What the old program said and the new one doesn't say alike. New members are none."""
     if isinstance(old, dict) and isinstance(new, dict):
         for name, value in old.items():
-            if name in NOT_STORED | RETIRED or counts_for_source(name, old, new):
+            if name in NOT_STORED or is_retired(name, old) or counts_for_source(name, old, new):
                 continue
             if name not in new:
                 yield f"{where}.{name}: gone, was {value!r}"
