@@ -259,7 +259,7 @@ def test_a_cancelled_coroutine_keeps_its_message_during_the_rollback(work, queue
         await asyncio.sleep(0.2)
         seen.append(queue.read(id)["status"])
 
-    queue.put(max_retries=1, max_attempt_seconds=limit)
+    queue.put(max_retries=1 if limit else 2, max_attempt_seconds=limit)
     seen, id, (handler, started) = [], queue.enqueue()["id"], with_rollback(style, rollback)
     worker = work(handler, grace_seconds=None if limit else 0)
     assert started.wait(120)
@@ -291,7 +291,7 @@ def test_a_function_that_never_saw_its_cancellation_succeeds_unless_it_timed_out
         eventually(lambda: message._lease.is_cancelled, 120)
 
     monkeypatch.setattr(nixie._runner, "CANCEL_WAIT_SECONDS", 120)
-    queue.put(max_retries=1, max_attempt_seconds=limit)
+    queue.put(max_retries=1 if limit else 2, max_attempt_seconds=limit)
     started, id = threading.Event(), queue.enqueue()["id"]
     worker = work(handle, grace_seconds=None if limit else 0)
     assert started.wait(120)
