@@ -442,8 +442,7 @@ static void settle_one(struct run *r, struct model_message *x, const struct op_i
         fail(r, x, EVENT_FAILED, item->tag, item->permanent, item->delay_ms);
         return;
     }
-    if (item->action == SETTLE_RELEASE && (x->is_excused || item->is_stopping) &&
-        item->delay_ms <= 0 && counts_every_run(x)) {
+    if (is_interrupted(x, item)) {
         fail(r, x, EVENT_FAILED, MODEL_INTERRUPTED_TAG, false, 0);
         return;
     }

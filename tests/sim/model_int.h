@@ -101,6 +101,11 @@ bool lease_has_exact_limit(const struct model *m, const struct model_message *x)
 static inline bool counts_every_run(const struct model_message *x) {
     return x->has_own_max_retries || x->max_retries == 1;
 }
+
+static inline bool is_interrupted(const struct model_message *x, const struct op_item *item) {
+    return item->action == SETTLE_RELEASE && (x->is_excused || item->is_stopping) &&
+           item->delay_ms <= 0 && counts_every_run(x);
+}
 /* If its lease ends now, and that costs an attempt, it is not back at once. */
 bool is_sure_not_to_go_at_once(const struct model *m, const struct model_message *x);
 

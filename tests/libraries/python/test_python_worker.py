@@ -291,7 +291,7 @@ def test_a_function_that_never_saw_its_cancellation_succeeds_unless_it_timed_out
         eventually(lambda: message._lease.is_cancelled, 120)
 
     monkeypatch.setattr(nixie._runner, "CANCEL_WAIT_SECONDS", 120)
-    queue.put(max_retries=1 if limit else 2, max_attempt_seconds=limit)
+    queue.put(max_retries=1, max_attempt_seconds=limit)
     started, id = threading.Event(), queue.enqueue()["id"]
     worker = work(handle, grace_seconds=None if limit else 0)
     assert started.wait(120)
