@@ -86,7 +86,8 @@ struct op_job {
 struct op {
     enum op_kind kind;
     int64_t now;
-    int queue; /* -1: all */
+    int queue;        /* -1: all */
+    uint64_t watched; /* 1 + the serial of the queue for which a consumer was waiting, or 0 */
     size_t n;
     struct op_item items[MODEL_BATCH];
     struct claim claim;

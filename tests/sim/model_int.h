@@ -208,8 +208,6 @@ void die_in_dlq(struct run *r, struct model_message *x, bool stays);
 void letter_lies_in(struct run *r, const struct model_message *x, int queue);
 /* A death reaches its cause group. */
 void group_join(struct run *r, const struct model_death *d);
-/* When it dies of its time to live in a queue that it is sent again to; 0 = not yet. */
-int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int64_t ttl_ms);
 void discard(struct model *m, struct model_message *x, int64_t now, struct model_line line);
 /* One that waits ends as discarded; the line says by whom. */
 void take_back(struct run *r, struct model_message *x, struct model_line line);

@@ -127,12 +127,13 @@ static bool goes_on(struct run *r, struct outcome *ret) {
 }
 
 /* A worker has to have it first, but where nobody ever works. */
-int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int64_t ttl_ms) {
+static int64_t expiry_of_sent(const struct run *r, int queue, int64_t ttl_ms) {
+    const struct model *m = r->m;
     const struct model_queue *q = &m->queues[queue];
-    bool is_worked_on = q->ledger.succeeded + q->failures > 0;
+    bool is_worked_on = q->ledger.succeeded + q->failures > 0 || r->op->watched == 1 + q->serial;
     for (size_t i = 0; i < m->message_count; i++)
         is_worked_on |= m->messages[i].queue == queue && m->messages[i].state == STATE_PROCESSING;
-    return ttl_ms && !is_worked_on ? now + ttl_ms : 0;
+    return ttl_ms && !is_worked_on ? r->op->now + ttl_ms : 0;
 }
 
 static void go_again(const struct model *m, struct model_message *x, int64_t now) {
@@ -144,7 +145,6 @@ static void go_again(const struct model *m, struct model_message *x, int64_t now
     x->reason = REASON_NONE;
     x->retry_count = 0;
     x->next_at = 0;
-    x->expires_at = model_expiry_of_sent(m, x->queue, now, x->ttl_ms);
     x->has_error = x->was_moved = false;
     x->crowd = CROWD_NONE;
     x->dead_seq = 0;
@@ -193,14 +193,16 @@ void replay(struct run *r, struct outcome *ret) {
         line.moved_from = (int8_t)from;
         line.moved_to = (int8_t)to;
         send_to(r->m, x, to);
-        x->expires_at = model_expiry_of_sent(r->m, to, r->op->now, x->ttl_ms);
+        x->expires_at = expiry_of_sent(r, to, x->ttl_ms);
     }
     r->m->queues[x->queue].redriven++;
     tell(r->m, x, r->op->now, line);
 }
 
-static struct model_message *copy_put(struct model *m, const struct model_message *x, int queue,
-                                      int64_t now) {
+static struct model_message *copy_put(const struct run *r, const struct model_message *x,
+                                      int queue) {
+    struct model *m = r->m;
+    const int64_t now = r->op->now;
     struct model_message of = *x; /* it may move */
     struct model_message *c = message_put(m, m->next_id, queue, now);
     c->max_retries = of.max_retries;
@@ -220,7 +222,7 @@ static struct model_message *copy_put(struct model *m, const struct model_messag
         c->rank = of.rank;
     if (queue != of.queue) {
         restore_settings(m, &of, c);
-        c->expires_at = model_expiry_of_sent(m, queue, now, c->ttl_ms);
+        c->expires_at = expiry_of_sent(r, queue, c->ttl_ms);
     }
     touch(c, now);
     m->queues[queue].ledger.accepted++;
@@ -240,7 +242,7 @@ void edit(struct run *r, struct outcome *ret) {
         ret->error = ERR_QUEUE_FULL;
     if (!goes_on(r, ret))
         return;
-    struct model_message *copy = copy_put(m, x, to, op->now);
+    struct model_message *copy = copy_put(r, x, to);
     if (op->has_payload)
         copy->payload = item->payload;
     if (op->has_headers)

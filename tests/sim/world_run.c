@@ -29,6 +29,7 @@ struct op *world_op(struct world *w, enum op_kind kind, int queue) {
     op->kind = kind;
     op->queue = queue;
     op->now = w->now;
+    op->watched = w->watched != NULL ? 1 + w->watched_serial : 0;
     op->limit = UINT32_MAX;
     return op;
 }

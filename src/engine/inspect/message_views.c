@@ -52,8 +52,9 @@ static bool was_only_held(struct engine *e, const struct slot *s, const struct r
     struct record_event last = {0};
     struct buf storage = {.max = SIZE_MAX};
     size_t bytes;
-    if (history)
-        read_event(e, history, &storage, &last, &bytes);
+    /* A discard and its undoing do not change where the letter was. */
+    for (uint64_t at = history; at != 0 && read_event(e, at, &storage, &last, &bytes);)
+        at = last.event == EVENT_DISCARDED || last.event == EVENT_UNDISCARDED ? last.previous : 0;
     buf_release(&storage);
     const size_t moves = m->trail.n / TRAIL_ENTRY_BYTES;
     const bool has_left_dlq = last.event == EVENT_DEAD_LETTERED && m->source.queue && moves > 1 &&
