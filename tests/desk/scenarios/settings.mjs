@@ -10,7 +10,7 @@ export async function savingKeepsTheInheritedValues(ui, api, { token }) {
   await shows(ui, {
     Protect: ['On (default)', 'Server setting default.protect'],
     'Attempt limit': ['8', 'Server setting default.max_retries'],
-    'Retry rejected': ['On (default)', 'Built-in'],
+    'Retry rejected': ['Off (default)', 'Built-in'],
     Lease: ['300', '5 min; built-in'],
     'Max outage': ['3600', '1 h; built-in'],
     'Keep after sending': ['604800', '7 days; built-in'],
