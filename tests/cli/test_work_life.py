@@ -191,7 +191,7 @@ TRAP = "trap '%s' TERM; echo; while :; do sleep 0.05; done"
 ])
 def test_a_signal_to_the_whole_service_is_no_failure(cli, command, worker_first):
     """systemd sends SIGTERM to each process of a service, in any order."""
-    cli.policy(max_retries=1)
+    cli.policy(max_retries=2)
     [id] = cli.put("a")
     pid = cli.tmp / "pid"
     worker = cli.work("--", "sh", "-c", f"echo $$ > {pid}; {command}")
@@ -219,9 +219,19 @@ def test_what_a_stopping_worker_knows_for_sure_counts(cli, tmp_path):
     assert cli.status(good) == "succeeded" and cli.message(bad)["reason"] == "permanent"
 
 
+def test_a_command_that_a_shutdown_interrupts_is_not_repeated_under_a_limit_of_1(cli):
+    cli.policy(max_retries=1)
+    [id] = cli.put("a")
+    worker = cli.work("--", "sh", "-c", "echo $$; exec sleep 300")
+    for process in int(wait_until(worker.stdout)), worker.process.pid:
+        os.kill(process, signal.SIGTERM)
+    assert worker.process.wait(20) == 0
+    assert (cli.status(id), cli.message(id)["error_class"]) == ("dead", "interrupted") and "1 dead" in worker.stderr()
+
+
 def test_grace_time(cli):
     """Before whoever stops us sends SIGKILL, what runs is ended and given back."""
-    cli.policy(max_retries=1)
+    cli.policy(max_retries=2)
     [id] = cli.put("a")
     worker = cli.work("--grace", "1", "--", "sh", "-c", "echo; exec sleep 300")
     wait_until(worker.stdout)
@@ -233,7 +243,7 @@ def test_grace_time(cli):
 
 def test_a_stop_that_ends_in_a_kill_is_no_failure(cli):
     """docker stop: SIGTERM, and SIGKILL to all that is left when the grace time is over."""
-    cli.policy(max_retries=1)
+    cli.policy(max_retries=2)
     [id] = cli.put("a")
     worker = cli.work("--lease", "2", "--", "sh", "-c", "echo $$; exec sleep 300")
     child = int(wait_until(worker.stdout))

@@ -125,8 +125,8 @@ static const char *const *names_of(enum settle_action action, bool is_item) {
                                        "error",       "error_class", "detail",
                                        "fingerprint", "permanent",   "retry_after_seconds",
                                        NULL};
-    static const char *const release[] = {"id",        "action", "lease", "delay_seconds",
-                                          "unstarted", NULL};
+    static const char *const release[] = {"id",        "action",   "lease", "delay_seconds",
+                                          "unstarted", "stopping", NULL};
     static const char *const extend[] = {"id",       "action", "lease", "lease_seconds",
                                          "stopping", NULL};
     size_t skipped = is_item ? 0 : 2;
@@ -184,6 +184,7 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
     case SETTLE_RELEASE:
         s.delay_ms = field_seconds(f, "delay_seconds", 0, LIMIT_DELAY_SECONDS);
         s.tried = field_bool(f, "unstarted", false) ? WAS_BUFFERED : WAS_TRIED;
+        s.is_stopping = field_bool(f, "stopping", false);
         break;
     case SETTLE_EXTEND:
         s.lease_ms = 1000 * field_int(f, "lease_seconds", 1, LIMIT_LEASE_SECONDS, 0);

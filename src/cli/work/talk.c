@@ -112,6 +112,7 @@ static void put_item(struct json_writer *writer, const struct work *w, struct ta
         const bool tells_unstarted = task->outcome == OUTCOME_UNSTARTED && !w->is_unstarted_unknown;
         put_result(writer, task);
         body_put_flag(writer, "unstarted", tells_unstarted);
+        body_put_flag(writer, "stopping", x->tells_stop && task->outcome == OUTCOME_RELEASE);
         x->tells_unstarted |= tells_unstarted;
     }
     json_end(writer, '}');
@@ -313,7 +314,8 @@ static void take_result(struct work *w, struct task *task, const struct json *re
         w->lost++;
     } else if (task->outcome == OUTCOME_SUCCEED) {
         w->succeeded++;
-    } else if (task->outcome == OUTCOME_RELEASE || task->outcome == OUTCOME_UNSTARTED) {
+    } else if (!is_dead &&
+               (task->outcome == OUTCOME_RELEASE || task->outcome == OUTCOME_UNSTARTED)) {
         w->released++;
     } else if (json_get(result, "counted") != NULL) {
         note_failure(w, task, "released, not counted");

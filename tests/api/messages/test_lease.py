@@ -20,7 +20,7 @@ def test_expiry_counts_as_a_failure(queue):
 
 def test_the_lease_of_a_worker_that_is_being_stopped_costs_nothing(queue):
     """It was killed before it could give the message back."""
-    m = queue.enqueue("x", max_retries=1)
+    m = queue.enqueue("x")
     c = queue.claim(lease_seconds=10)
     queue.extend(c, now=at(1), lease_seconds=10, stopping=True)
     assert queue.read(m, now=at(10))["status"] == "processing"
@@ -28,7 +28,7 @@ def test_the_lease_of_a_worker_that_is_being_stopped_costs_nothing(queue):
     assert (seen["status"], seen["retry_count"], seen["last_error"]) == ("pending", 0, None)
     again = queue.claim(now=at(11), lease_seconds=10)
     assert (again["id"], again["deliveries"]) == (m["id"], 2)
-    assert queue.read(m, now=at(21))["reason"] == "lease_expired", "the next worker is not being stopped"
+    assert queue.read(m, now=at(21))["retry_count"] == 1, "the next worker is not being stopped"
 
 
 def test_stopping_holds_until_the_next_extend(queue):

@@ -82,6 +82,12 @@ def test_a_declared_release_uses_no_attempt(world, is_stopping, release):
     assert queue.release(message, **release)["status"] == "pending"
 
 
+def test_a_release_can_declare_the_shutdown_itself(world):
+    queue = world.queue()
+    queue.enqueue(max_retries=1)
+    assert queue.release(queue.claim(), stopping=True)["error_class"] == "interrupted"
+
+
 def test_a_webhook_call_that_a_crash_interrupts_counts(start):
     server = start("--push-allow", "127.0.0.1")
     with socket.create_server(("127.0.0.1", 0)) as endpoint:
