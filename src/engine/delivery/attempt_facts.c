@@ -10,11 +10,24 @@
 #include "engine/inspect/letter_facts.h"
 #include "engine/store/envelopes.h"
 #include "engine/store/read.h"
+#include "model/dialect/workflow.h"
 
-struct failed_task read_failed_task(struct engine *e, const struct slot *s, struct span trace) {
-    struct record_message m;
-    read_message_head(e, s, &e->message, &m);
-    return failed_task_read(message_headers(e, &m), m.payload, trace);
+struct failed_message failed_message_read(struct engine *e, const struct slot *s, struct span trace,
+                                          bool *ret_is_timer) {
+    struct record_message record;
+    read_message_head(e, s, &e->message, &record);
+    const struct span headers = message_headers(e, &record);
+    struct failed_message m = {failed_task_read(headers, record.payload, trace),
+                               .key.max = SIZE_MAX};
+    buf_add_span(&m.key, record.key);
+    if (ret_is_timer != NULL)
+        *ret_is_timer = task_is_timer(headers, record.payload);
+    return m;
+}
+
+void failed_message_release(struct failed_message *m) {
+    buf_release(&m->task.name);
+    buf_release(&m->key);
 }
 
 static bool is_refusal(enum outcome outcome) {
@@ -125,9 +138,10 @@ void attempt_facts_collect(struct engine *e, const struct slot *s, int64_t now,
     collect_consumer(e, s, is_reported, ret);
     if (told->tried != WAS_BUFFERED &&
         (queue_is_tracked(q) || q->effective.counts_requeues || a->is_crash))
-        ret->task = read_failed_task(e, s, is_reported ? ret->error.detail : (struct span){0});
-    a->is_marked_final = ret->task.is_final;
-    a->is_scheduled = ret->task.due_at > now;
+        ret->message =
+            failed_message_read(e, s, is_reported ? ret->error.detail : (struct span){0}, NULL);
+    a->is_marked_final = ret->message.task.is_final;
+    a->is_scheduled = ret->message.task.due_at > now;
     if (!is_refusal(told->outcome)) {
         pushback_note_failure(e, s, now);
         if (told->outcome == OUTCOME_FAILED && pushback_excuses(e, s, now, told->pushback))

@@ -122,7 +122,7 @@ struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int6
     return end;
 }
 
-struct judgement controller_judge(struct engine *e, const struct slot *s,
+struct judgement controller_judge(struct engine *e, const struct slot *s, struct span key,
                                   const struct failed_task *task, const struct record_event *error,
                                   struct delivery_end *end) {
     struct queue *q = queue_at(&e->st, s->queue);
@@ -132,7 +132,7 @@ struct judgement controller_judge(struct engine *e, const struct slot *s,
     if (!end->is_for_protection)
         return (struct judgement){0};
     end->is_retry_copy = !d->has_failed && task->is_retry_copy;
-    set_key(e, s, read_head(e, s).key, buf_span(&task->name), end);
+    set_key(e, s, key, buf_span(&task->name), end);
     d->is_lost = end->is_lost;
     d->is_defect = false;
     if (!queue_protects_now(q, end->now))

@@ -24,7 +24,7 @@ struct delivery_end delivery_end_of(struct engine *e, const struct slot *s, int6
                                     enum delivery_result result);
 /* Completes the event of a failure, and returns the protection's judgement. The caller sets `is_for_protection` unless the consumer or a
  * rule has stated the failure's meaning. */
-struct judgement controller_judge(struct engine *e, const struct slot *s,
+struct judgement controller_judge(struct engine *e, const struct slot *s, struct span key,
                                   const struct failed_task *task, const struct record_event *error,
                                   struct delivery_end *end);
 /* Call once for each delivery, after its outcome is recorded. */

@@ -18,7 +18,7 @@ static struct delivery_end end_of(struct engine *e, const struct slot *s, int64_
         end.cause = span_str("requeued");
     end.is_for_breaker = !is_return && f->attempt.matches_breaker;
     end.is_for_protection =
-        outcome_needs_judgement(&queue_at(&e->st, s->queue)->effective, &f->attempt);
+        outcome_needs_judgement(&queue_at(&e->st, s->queue)->effective, &f->attempt, f->outcome);
     end.is_lost = is_return || f->attempt.is_worker_lost;
     end.had_neighbors = f->had_neighbors;
     end.may_be_poll = f->outcome == OUTCOME_REJECTED && !f->has_error;
@@ -37,7 +37,8 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     if (f.attempt.rule != NULL && f.rule.action == RULE_PAUSE)
         circuit_open_by_rule(e, s, &end);
     f.attempt.breaker = q->breaker;
-    f.attempt.judgement = controller_judge(e, s, &f.task, &f.error, &end);
+    f.attempt.judgement =
+        controller_judge(e, s, buf_span(&f.message.key), &f.message.task, &f.error, &end);
     if (f.resumes_at != 0)
         f.attempt.judgement.excuse = EXCUSE_OUTAGE;
 
@@ -48,7 +49,7 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     end.is_for_breaker = d.is_outage_sign && f.resumes_at == 0;
     end.excuse = d.excuse;
     controller_note_end(e, q, &end);
-    buf_release(&f.task.name);
+    failed_message_release(&f.message);
 }
 
 bool message_counts_every_run(const struct engine *e, const struct slot *s) {

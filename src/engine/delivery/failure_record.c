@@ -180,7 +180,7 @@ static void count_return(struct engine *e, const struct slot *s, const struct at
 static void schedule_return(struct engine *e, const struct slot *s, const struct attempt_facts *f,
                             const struct decision *d, struct record_state *r) {
     const struct attempt *a = &f->attempt;
-    const int64_t now = r->event.at, due_at = f->task.due_at;
+    const int64_t now = r->event.at, due_at = f->message.task.due_at;
     if (a->is_crash && a->is_scheduled &&
         (r->image.expires_at == 0 || r->image.expires_at > due_at))
         r->image.next_at = MIN(due_at, now + INT64_C(1000) * LIMIT_DELAY_SECONDS);
@@ -210,11 +210,13 @@ static void emit_retry(struct engine *e, struct record_state *r, struct judgemen
 
 /* A return without an error is listed under a cause if it is a repeated crash, or a requeue into a delayed retry. One lost connection is
  * routine, for example in a deployment. */
+static bool was_attempted(const struct attempt_facts *f) {
+    return f->outcome != OUTCOME_NEVER_ATTEMPTED && f->outcome != OUTCOME_UNTOUCHED;
+}
+
 static void record_retry(struct engine *e, struct slot *s, const struct attempt_facts *f,
                          const struct decision *d, struct record_state *r) {
-    const bool was_attempted =
-        f->outcome != OUTCOME_NEVER_ATTEMPTED && f->outcome != OUTCOME_UNTOUCHED;
-    const bool has_crashed_again = was_attempted && f->attempt.deliveries >= 2 &&
+    const bool has_crashed_again = was_attempted(f) && f->attempt.deliveries >= 2 &&
                                    holder_flags(&e->st, s) & HOLDER_IS_DISCONNECTED;
     if (outcome_is_return(f->outcome))
         schedule_return(e, s, f, d, r);
@@ -249,7 +251,7 @@ static void note_health(struct engine *e, const struct slot *s, int64_t now,
                         const struct attempt_facts *f, const struct decision *d) {
     struct queue *q = queue_at(&e->st, s->queue);
     const bool is_return = outcome_is_return(f->outcome);
-    if (f->outcome == OUTCOME_NEVER_ATTEMPTED || f->outcome == OUTCOME_UNTOUCHED)
+    if (!was_attempted(f))
         return;
     if (is_return || d->is_fatal || d->is_error || d->is_outage_sign)
         health_note_failure(e, s, now, failure_kind_of(f, d));
@@ -261,8 +263,8 @@ static void note_health(struct engine *e, const struct slot *s, int64_t now,
         duration_note(q, now - (int64_t)s->updated_at);
     if (f->outcome == OUTCOME_FAILED && d->reason == REASON_REJECTED)
         last_retries_note_failure(e, s, f->attempt.is_requeue);
-    if (f->told->outcome == OUTCOME_REJECTED && f->task.is_dramatiq && f->has_error)
-        guard_of(q)->has_old_dramatiq_hook = !f->told->asks_retry && !f->task.is_final;
+    if (f->told->outcome == OUTCOME_REJECTED && f->message.task.is_dramatiq && f->has_error)
+        guard_of(q)->has_old_dramatiq_hook = !f->told->asks_retry && !f->message.task.is_final;
 }
 
 void failure_record(struct engine *e, struct slot *s, int64_t now, const struct attempt_facts *f,

@@ -29,9 +29,13 @@ static bool has_delivery_limit(const struct effective_policy *p, bool is_return)
     return effective_delivery_limit(p, is_return) != UNLIMITED;
 }
 
+static bool allows_one_delivery(const struct effective_policy *p, const struct attempt *a) {
+    return effective_delivery_limit(p, outcome_is_return(a->outcome)) == 1;
+}
+
+/* Unlike outcome_counts_every_run, this knows the error, whose rule may replace a queue's limit of 1. */
 static bool has_exact_limit(const struct effective_policy *p, const struct attempt *a) {
-    return a->has_own_limit || retry_limit(p, a) == 1 ||
-           effective_delivery_limit(p, outcome_is_return(a->outcome)) == 1;
+    return a->has_own_limit || retry_limit(p, a) == 1 || allows_one_delivery(p, a);
 }
 
 static bool is_last_delivery(const struct effective_policy *p, uint32_t deliveries,
@@ -181,7 +185,7 @@ static struct decision decide_untouched(const struct effective_policy *p, const 
 
 static struct decision decide_return(const struct effective_policy *p, const struct attempt *a) {
     const bool has_limit = has_delivery_limit(p, true);
-    const bool is_outage = a->breaker != BREAKER_CLOSED && effective_delivery_limit(p, true) != 1;
+    const bool is_outage = a->breaker != BREAKER_CLOSED && !allows_one_delivery(p, a);
     const enum excuse excuse = a->outcome == OUTCOME_NEVER_ATTEMPTED ? EXCUSE_PREFETCHED
                                : is_outage                           ? EXCUSE_BREAKER
                                : !has_limit && is_spared(a, a->exempt_deliveries) ? EXCUSE_NEIGHBOR
@@ -259,8 +263,8 @@ enum outcome outcome_counts_as(const struct effective_policy *p, const struct at
 /* -- the decision ------------------------------------------------------------------------------ */
 
 /* A plain rejection is no evidence, so that a retry loop through a dead-letter exchange keeps its pace. */
-bool outcome_needs_judgement(const struct effective_policy *p, const struct attempt *a) {
-    const enum outcome outcome = outcome_counts_as(p, a);
+bool outcome_needs_judgement(const struct effective_policy *p, const struct attempt *a,
+                             enum outcome outcome) {
     if (outcome == OUTCOME_REJECTED)
         return p->counts_requeues && (a->is_marked_final || a->has_successor) &&
                is_retried_by_rule(a);

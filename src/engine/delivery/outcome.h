@@ -70,8 +70,9 @@ bool outcome_counts_every_run(const struct effective_policy *p, const struct att
 /* What the outcome counts as. A rejection stays one, which is final, unless the queue or a framework's hook asks for a retry. It depends on
  * no rule, judgement or breaker. */
 enum outcome outcome_counts_as(const struct effective_policy *p, const struct attempt *a);
-/* False for a failure whose meaning is stated by its consumer or a rule. */
-bool outcome_needs_judgement(const struct effective_policy *p, const struct attempt *a);
+/* False for a failure whose meaning is stated by its consumer or a rule. `outcome` is what it counts as. */
+bool outcome_needs_judgement(const struct effective_policy *p, const struct attempt *a,
+                             enum outcome outcome);
 /* The order of precedence is: a permanent failure or final rejection, the rule, pushback, an exact limit, the breaker, the protection, the
  * other limits. A message's own max_retries and any limit of 1 are exact: they count every delivery that may have run. Only a prefetched
  * message and a breaker that is not closed are exempt from another delivery limit. */
