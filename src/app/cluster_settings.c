@@ -76,11 +76,10 @@ bool cluster_url(const char *text, char **ret_brokers, char **ret_topic, struct 
 
 /* Removes a byte order mark from the `n` bytes of `text` and validates the rest. */
 static bool check_properties(char *text, size_t n, struct trouble *t) {
-    const char *encoding = encoding_is_wide(span_of(text, n));
-    if (encoding != NULL)
-        return trouble_say(t, "is saved as %s; save it as UTF-8", encoding);
-    struct span content = encoding_skip_mark(span_of(text, n));
-    memmove(text, content.p, content.n + 1);
+    const struct file_text file = encoding_read(span_of(text, n));
+    if (file.error != NULL)
+        return trouble_say(t, "line %zu %s", file.line, file.error);
+    memmove(text, file.text.p, file.text.n + 1);
     char error[KAFKA_TROUBLE];
     return kafka_properties_check(text, error) ||
            trouble_say(t, "is not a valid librdkafka configuration: %s", error);

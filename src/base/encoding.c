@@ -2,25 +2,26 @@
 
 #include <string.h>
 
-static bool begins(struct span s, const char *bytes, size_t n) {
-    return s.n >= n && memcmp(s.p, bytes, n) == 0;
-}
-
-const char *encoding_is_wide(struct span s) {
-    if (begins(s, "\xff\xfe\0\0", 4) || begins(s, "\0\0\xfe\xff", 4))
-        return "UTF-32";
-    if (begins(s, "\xff\xfe", 2) || begins(s, "\xfe\xff", 2))
-        return "UTF-16";
-    if (s.n < 4)
-        return NULL;
-    /* Two characters of ASCII, each beside its NUL. */
-    bool is_little = s.p[0] != 0 && s.p[1] == 0 && s.p[2] != 0 && s.p[3] == 0;
-    bool is_big = s.p[0] == 0 && s.p[1] != 0 && s.p[2] == 0 && s.p[3] != 0;
-    return is_little || is_big ? "UTF-16" : NULL;
-}
-
 struct span encoding_skip_mark(struct span s) {
-    return begins(s, "\xef\xbb\xbf", 3) ? span_of(s.p + 3, s.n - 3) : s;
+    return span_starts_with(s, "\xef\xbb\xbf") ? span_of(s.p + 3, s.n - 3) : s;
+}
+
+static const char *text_error(struct span s) {
+    return !span_is_utf8(s)                         ? "is not UTF-8; save the file as UTF-8"
+           : s.n > 0 && memchr(s.p, 0, s.n) != NULL ? "contains a NUL byte; save the file as UTF-8"
+                                                    : NULL;
+}
+
+struct file_text encoding_read(struct span bytes) {
+    struct file_text file = {.text = encoding_skip_mark(bytes)};
+    if (text_error(bytes) == NULL)
+        return file;
+    for (size_t at = 0, n; file.error == NULL; at += n + 1, file.line++) {
+        const uint8_t *end = memchr(bytes.p + at, '\n', bytes.n - at);
+        n = end != NULL ? (size_t)(end - bytes.p) - at : bytes.n - at;
+        file.error = text_error(span_of(bytes.p + at, n));
+    }
+    return file;
 }
 
 static bool is_white(uint8_t c) {
@@ -48,25 +49,6 @@ void encoding_add_utf8(uint32_t c, struct buf *out) {
     uint8_t bytes[4];
     size_t n = encoding_put_utf8(c, bytes);
     buf_add(out, bytes, n);
-}
-
-void encoding_narrow(struct span utf16, struct buf *out) {
-    bool is_big = begins(utf16, "\xfe\xff", 2) || begins(utf16, "\0", 1);
-    uint32_t high = 0; /* the first half of a pair */
-    for (size_t i = 0; i + 1 < utf16.n; i += 2) {
-        uint32_t unit = (uint32_t)utf16.p[i + !is_big] << 8 | utf16.p[i + is_big];
-        bool is_low = unit >= 0xdc00 && unit < 0xe000, is_high = unit >= 0xd800 && unit < 0xdc00;
-        if (high != 0)
-            encoding_add_utf8(is_low ? 0x10000 + ((high & 0x3ff) << 10 | (unit & 0x3ff)) : 0xfffd,
-                              out);
-        else if (is_low)
-            encoding_add_utf8(0xfffd, out);
-        if (!is_low && !is_high && (i > 0 || unit != 0xfeff))
-            encoding_add_utf8(unit, out);
-        high = is_high ? unit : 0;
-    }
-    if (high != 0 || utf16.n % 2 != 0)
-        encoding_add_utf8(0xfffd, out);
 }
 
 void encoding_repair(struct span text, struct buf *out) {

@@ -1,13 +1,19 @@
-/* Texts as people save them: Windows writes a mark before UTF-8, or UTF-16. Any thread. */
+/* Text is UTF-8. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
 
-/* "UTF-16" or "UTF-32" when the text begins as such a one does, with a mark or without; else NULL.
- * It needs the first four bytes. */
-const char *encoding_is_wide(struct span s);
+struct file_text {
+    struct span text; /* without a byte order mark */
+    /* NULL, or the problem of the first bad line and its remedy, as in "is not UTF-8; save the file as UTF-8". */
+    const char *error;
+    size_t line;
+};
 
-/* The text without the byte order mark of UTF-8, if it has one. */
+/* Reads the content of a text file. It refuses invalid UTF-8 and NUL bytes, and thereby UTF-16. */
+struct file_text encoding_read(struct span bytes);
+
+/* The text without a byte order mark. For payloads and requests, which encoding_read must not refuse. */
 struct span encoding_skip_mark(struct span s);
 
 /* The text without white space at both ends. */
@@ -16,9 +22,6 @@ struct span encoding_trim(struct span s);
 /* Writes a code point as UTF-8, and returns the number of bytes (at most 4). */
 size_t encoding_put_utf8(uint32_t c, uint8_t *out);
 void encoding_add_utf8(uint32_t c, struct buf *out);
-
-/* Appends a text in UTF-16, with its mark or without, as UTF-8. Half a surrogate pair becomes U+FFFD. */
-void encoding_narrow(struct span utf16, struct buf *out);
 
 /* Appends a text, with U+FFFD for each byte that is not part of a UTF-8 character. */
 void encoding_repair(struct span text, struct buf *out);

@@ -513,7 +513,7 @@ static struct json *parse(struct span text, enum mode mode, struct json_error *r
     r.error = ret_error;
     ret_error->is_json = false;
     if (mode == MODE_FOREIGN)
-        r.at += json_mark_bytes(text);
+        r.at += text.n - encoding_skip_mark(text).n;
 
     bool is_good = read_value(&r);
     if (is_good) {
@@ -559,10 +559,6 @@ struct json *json_parse_container(struct span text) {
     if (value.n == 0 || (value.p[0] != '{' && value.p[0] != '['))
         return NULL;
     return parse(text, MODE_FOREIGN, &(struct json_error){0});
-}
-
-size_t json_mark_bytes(struct span text) {
-    return text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 
 void json_free(struct json *root) {

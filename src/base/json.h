@@ -37,8 +37,8 @@ struct json *json_parse_foreign(struct span text, struct json_error *ret_error);
 struct json *json_parse_lossy(struct span text, struct json_error *ret_error);
 /* Like json_parse_foreign, but only for an array or an object; other text is rejected without a parse. */
 struct json *json_parse_container(struct span text);
-size_t json_mark_bytes(struct span text); /* of the byte order mark at its front: 3, or 0 */
-void json_free(struct json *root);        /* NULL is fine */
+
+void json_free(struct json *root); /* NULL is fine */
 
 enum json_kind json_kind_of(const struct json *v);
 bool json_is(const struct json *v, enum json_kind kind); /* false for NULL */

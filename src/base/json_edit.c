@@ -6,6 +6,7 @@
  *    container, so no name in the text is ever decoded.
  * E3 A change replaces one run of bytes. */
 #include "base/json_edit.h"
+#include "base/encoding.h"
 
 #include "base/mem.h"
 
@@ -237,7 +238,7 @@ struct spot {
 
 /* The path is valid, and open at its start; it stays at the name that was looked for last. */
 static struct spot spot_find(const struct json *root, struct span text, struct path *p) {
-    const uint8_t *start = text.p + json_mark_bytes(text);
+    const uint8_t *start = encoding_skip_mark(text).p;
     struct spot s = {.item.value = root, .place.value = skip_space(start)};
     while (s.item.value != NULL && !s.item.is_doubled && path_next(p)) {
         s.container = s.item.value;
@@ -423,7 +424,7 @@ struct span json_trim(struct span text) {
     const uint8_t *end = text.p + text.n;
     while (end[-1] <= ' ')
         end--;
-    return bytes_between(skip_space(text.p + json_mark_bytes(text)), end);
+    return bytes_between(skip_space(encoding_skip_mark(text).p), end);
 }
 
 struct json_slice *json_slices(const struct json *container, struct span text) {

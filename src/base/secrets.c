@@ -1,5 +1,6 @@
 #include "base/secrets.h"
 
+#include "base/encoding.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -44,8 +45,7 @@ static const char *read_regular_file(int fd, struct buf *out) {
     if (n < 0)
         return strerror(errno);
     out->n = (size_t)n;
-    return memchr(out->p, 0, out->n) != NULL ? "the file contains a NUL byte; save it as UTF-8"
-                                             : NULL;
+    return NULL;
 }
 
 static const char *read_file(struct span name, struct buf *out) {
@@ -67,8 +67,6 @@ static const char *read_file(struct span name, struct buf *out) {
 
 /* Returns NULL if nothing remains. */
 static char *normalize(struct span text) {
-    if (text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0)
-        text = span_of(text.p + 3, text.n - 3);
     while (text.n > 0 && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\r'))
         text.n--;
     if (text.n == 0)
@@ -83,15 +81,20 @@ static char *normalize(struct span text) {
 
 char *secret_read(struct span name, struct secret_error *ret_error) {
     if (!secret_name_is_valid(name)) { /* not quoted: it may be a value given by mistake */
-        ret_error->reason = "invalid secret name";
+        snprintf(ret_error->reason, sizeof ret_error->reason, "invalid secret name");
         snprintf(ret_error->text, sizeof ret_error->text, "%s", ret_error->reason);
         return NULL;
     }
     struct buf text;
     buf_init(&text, SECRET_BYTES_MAX);
     const char *error = read_file(name, &text);
-    char *value = error == NULL ? normalize(buf_span(&text)) : NULL;
-    ret_error->reason = error != NULL ? error : "the file is empty";
+    const struct file_text file = encoding_read(buf_span(&text));
+    char *value = error == NULL && file.error == NULL ? normalize(file.text) : NULL;
+    if (file.error != NULL)
+        snprintf(ret_error->reason, sizeof ret_error->reason, "line %zu %s", file.line, file.error);
+    else
+        snprintf(ret_error->reason, sizeof ret_error->reason, "%s",
+                 error != NULL ? error : "the file is empty");
     if (value == NULL)
         snprintf(ret_error->text, sizeof ret_error->text, "secret %.*s: %s", (int)name.n,
                  (const char *)name.p, ret_error->reason);

@@ -16,11 +16,11 @@ bool secret_name_is_valid(struct span name);
 /* A message that names the secret and contains no part of its value. */
 struct secret_error {
     char text[256];
-    const char *reason; /* the same without the name */
+    char reason[96]; /* the same without the name */
 };
 
 /* Returns the value without a UTF-8 byte order mark and trailing line breaks, and with CRLF replaced by LF. Returns NULL
- * if the file is unreadable, empty, too large or contains a NUL byte. */
+ * if the file is unreadable, empty, too large or not text. */
 char *secret_read(struct span name, struct secret_error *ret_error) MUST_CHECK;
 /* Erases and frees a value. Accepts NULL. */
 void secret_free(char *value);

@@ -24,9 +24,10 @@ int setting_switch(struct span text) {
 }
 
 const char *setting_token(struct span text, struct span *ret_token) {
-    if (encoding_is_wide(text) != NULL)
-        return "is UTF-16: save it as UTF-8";
-    text = encoding_trim(encoding_skip_mark(text));
+    const struct file_text file = encoding_read(text);
+    if (file.error != NULL)
+        return file.error;
+    text = encoding_trim(file.text);
     if (text.n == 0)
         return "is empty";
     if (memchr(text.p, '\n', text.n) != NULL || memchr(text.p, '\r', text.n) != NULL)

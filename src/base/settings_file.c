@@ -7,10 +7,9 @@
 #include <strings.h>
 
 void settings_file_init(struct settings_file *f, struct span text) {
-    *f = (struct settings_file){.rest = encoding_skip_mark(text)};
-    if (encoding_is_wide(text) != NULL)
-        f->trouble = "is UTF-16: save it as UTF-8";
-    f->line = f->trouble != NULL;
+    const struct file_text file = encoding_read(text);
+    *f = (struct settings_file){
+        .rest = file.text, .line = (unsigned)file.line, .trouble = file.error};
 }
 
 static bool fail(struct settings_file *f, const char *trouble) {

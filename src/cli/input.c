@@ -52,45 +52,27 @@ int input_read_file(const struct cli *cli, const char *path, size_t bytes_max, s
     return code;
 }
 
-static int refuse_wide(const struct cli *cli, const char *name, const char *encoding) {
-    cli_error(cli, "%s: is %s; save it as UTF-8", name, encoding);
-    return CLI_FAILED;
-}
-
 int input_read_text(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret) {
     assert(ret->n == 0);
-    int code = input_read_file(cli, path, bytes_max, ret);
-    const char *encoding = code < 0 ? encoding_is_wide(buf_span(ret)) : NULL;
-    if (encoding != NULL)
-        return refuse_wide(cli, strcmp(path, "-") == 0 ? "standard input" : path, encoding);
-    if (code < 0)
-        buf_consume(ret, ret->n - encoding_skip_mark(buf_span(ret)).n);
-    return code;
-}
-
-int input_read_output(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret) {
-    struct buf bytes;
-    buf_init(&bytes, bytes_max + 1);
-    int code = input_read_file(cli, path, bytes_max, &bytes);
-    struct span text = encoding_skip_mark(buf_span(&bytes));
-    const char *encoding = encoding_is_wide(text);
-    if (code < 0 && encoding != NULL && strcmp(encoding, "UTF-16") == 0)
-        encoding_narrow(text, ret);
-    else if (code < 0 && encoding != NULL)
-        code = refuse_wide(cli, strcmp(path, "-") == 0 ? "standard input" : path, encoding);
-    else if (code < 0)
-        buf_add_span(ret, text);
-    buf_release(&bytes);
-    return code;
+    const int code = input_read_file(cli, path, bytes_max, ret);
+    if (code >= 0)
+        return code;
+    const struct file_text file = encoding_read(buf_span(ret));
+    buf_consume(ret, ret->n - file.text.n);
+    if (file.error == NULL)
+        return -1;
+    cli_error(cli, "%s: line %zu %s", strcmp(path, "-") == 0 ? "standard input" : path, file.line,
+              file.error);
+    return CLI_FAILED;
 }
 
 int input_read_payload(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret) {
     assert(ret->n == 0);
-    int code = input_read_file(cli, path, bytes_max, ret);
-    const char *encoding = encoding_is_wide(buf_span(ret));
-    if (code < 0 && encoding != NULL && ret->p[0] >= 0xfe) /* a mark: no guess */
-        cli_note(cli, "the payload is %s and is sent unchanged", encoding);
-    else if (code < 0 && encoding_skip_mark(buf_span(ret)).n < ret->n)
+    const int code = input_read_file(cli, path, bytes_max, ret);
+    const struct span payload = buf_span(ret);
+    if (code < 0 &&
+        (encoding_skip_mark(payload).n < payload.n || span_starts_with(payload, "\xff\xfe") ||
+         span_starts_with(payload, "\xfe\xff")))
         cli_note(cli, "the payload begins with a byte order mark and is sent unchanged");
     return code;
 }
@@ -111,18 +93,17 @@ void input_lines_release(struct input_lines *in) {
 static int hand_out(struct input_lines *in, const struct cli *cli, size_t n, bool has_newline,
                     struct span *ret_line) {
     struct span line = span_of(in->pending.p + in->consumed, n);
-    if (in->count == 0) {
-        const char *encoding = encoding_is_wide(buf_span(&in->pending));
-        if (encoding != NULL) {
-            (void)refuse_wide(cli, in->name, encoding);
-            return -1;
-        }
-        if (line.n >= 3 && memcmp(line.p, "\x1f\x8b\x08", 3) == 0) {
-            cli_error(cli, "%s is compressed with gzip; pipe it through zcat", in->name);
-            return -1;
-        }
-        line = encoding_skip_mark(line);
+    if (in->count == 0 && span_starts_with(line, "\x1f\x8b\x08")) {
+        cli_error(cli, "%s is compressed with gzip; pipe it through zcat", in->name);
+        return -1;
     }
+    const struct file_text file = encoding_read(line);
+    if (file.error != NULL && (!in->has_payloads || memchr(line.p, 0, line.n) != NULL)) {
+        cli_error(cli, "%s: line %llu %s", in->name, (unsigned long long)in->count + 1, file.error);
+        return -1;
+    }
+    if (in->count == 0)
+        line = file.text;
     if (has_newline && line.n > 0 && line.p[line.n - 1] == '\r')
         line.n--;
     *ret_line = line;

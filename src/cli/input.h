@@ -11,24 +11,22 @@
  * or is longer than bytes_max (ret's max must be at least one more); the error is said then. */
 int input_read_file(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret);
 
-/* The same for a text: without a byte order mark; one in UTF-16 is refused by that name. ret must be
- * empty. */
+/* The same for a text, as encoding_read takes it. ret must be empty. */
 int input_read_text(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret);
-
-/* The same for what a shell wrote into a file: that of Windows does so in UTF-16, which is read, too. */
-int input_read_output(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret);
 
 /* The same for a payload, whose bytes are left as they are: what a program that reads it may not expect
  * is told. */
 int input_read_payload(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret);
 
 /* Lines from a descriptor, without their ends (LF or CR LF), of which the last one needs none, and
- * without a byte order mark before the first. A CR alone ends a line only if the input has no LF. UTF-16
- * is refused. */
+ * without a byte order mark before the first. A CR alone ends a line only if the input has no LF. They
+ * must be text, as for encoding_read. */
 struct input_lines {
     int fd;
     const char *name; /* of what is read, for messages: "standard input" unless changed */
     size_t line_max;
+    bool
+        has_payloads; /* a line may have any byte but NUL, so that only UTF-16 and the like are refused */
     struct buf pending;
     size_t consumed; /* bytes of pending that were handed out */
     size_t scanned;  /* bytes of pending known to hold no newline after consumed */

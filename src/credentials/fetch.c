@@ -187,9 +187,10 @@ static const char *read_token(struct credential_fetch *f, int fd, struct span *r
     const ssize_t n = read(fd, bytes, (size_t)st.st_size);
     if (n < 0)
         return strerror(errno);
-    if (strlen(bytes) != (size_t)n)
-        return "the file contains a NUL byte; save it as UTF-8";
-    *ret = encoding_trim(encoding_skip_mark(span_str(bytes)));
+    const struct file_text file = encoding_read(span_of(bytes, (size_t)n));
+    if (file.error != NULL)
+        return credential_printf(f, "line %zu %s", file.line, file.error);
+    *ret = encoding_trim(file.text);
     return ret->n == 0 ? "the file is empty" : NULL;
 }
 

@@ -252,7 +252,7 @@ def test_files(cli, tmp_path, write):
     assert "which file?" in cli.fails(2, "apply")
     cli.fails(1, "apply", "-f", str(tmp_path / "none"))
     (tmp_path / "latin1").write_bytes(b"queues:\n  a: {owner: \xe9}\n")
-    assert "latin1:" in cli.fails(1, "apply", "-f", str(tmp_path / "latin1"), "--yes")
+    assert "latin1: line 2 is not UTF-8; save the file as UTF-8" in cli.fails(1, "apply", "-f", str(tmp_path / "latin1"), "--yes")
     (tmp_path / "large").write_bytes(b"#" * (64 * 1024 * 1024 + 1))
     assert "longer than" in cli.fails(1, "apply", "-f", str(tmp_path / "large"), "--yes")
 

@@ -86,15 +86,13 @@ def test_enqueue_lines_tells_of_blank_ones(cli):
     assert cli.ok("ls", cli.queue, "--all")[-1]["payload"] == "b"
 
 
-@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-32"])
-def test_what_is_no_utf_8_is_named(cli, encoding):
-    name = encoding[:6].upper()
+@pytest.mark.parametrize("encoding, problem", [("utf-16", "is not UTF-8"), ("utf-32", "is not UTF-8"), ("utf-16-le", "contains a NUL byte"),
+                                               ("utf-16-be", "contains a NUL byte")])
+def test_what_is_no_utf_8_is_refused(cli, encoding, problem):
     data = 'queues: {}\r\n'.encode(encoding)
-    for command in (["enqueue", cli.queue, "--lines"], ["queues", cli.queue, "--put", "-"], ["apply", "-f", "-"],
-                    ["import-rabbitmq", "-"], ["doctor", "-f", "-"]):
-        if encoding == "utf-32" and command[0] == "enqueue":
-            continue  # its mark is one of UTF-16, too: any name but none
-        assert f"standard input: is {name}; save it as UTF-8" in cli.fails(1, *command, stdin=data)
+    for command in (["enqueue", cli.queue, "--lines"], ["queues", cli.queue, "--put", "-"], ["apply", "-f", "-"], ["doctor", "-f", "-"],
+                    ["import-rabbitmq", "-"], ["import-sqs", "-"], ["import-servicebus", "-"]):
+        assert f"standard input: line 1 {problem}; save the file as UTF-8" in cli.fails(1, *command, stdin=data)
     assert cli.api("GET").status_code == 404
 
 
@@ -153,7 +151,8 @@ def test_ids_with_a_mark_and_windows_line_ends(cli):
     assert [cli.status(id) for id in ids] == ["succeeded"] * 2
 
 
-@pytest.mark.parametrize("data, said", [(b"\xef\xbb\xbf{}\r\n", "byte order mark"), ("{}".encode("utf-16"), "UTF-16"), (b"{}\r\n", None)])
+@pytest.mark.parametrize("data, said", [(b"\xef\xbb\xbf{}\r\n", "byte order mark"), ("{}".encode("utf-16"), "byte order mark"),
+                                        (b"{}\r\n", None)])
 def test_a_payload_is_taken_as_it_is(cli, tmp_path, data, said):
     file = tmp_path / "payload"
     file.write_bytes(data)

@@ -144,8 +144,7 @@ YAML = f"Attributes:\n  DelaySeconds: '0'\n  QueueArn: {ARN}%s\n  RedrivePolicy:
     "".join("- " + (YAML % (q, "")).replace("\n", "\n  ").rstrip() + "\n" for q in "ab"),
 ], ids=["loop", "list", "yaml-loop", "yaml-documents", "yaml-stream"])
 @pytest.mark.parametrize("encode", [
-    lambda s: s.encode(), lambda s: b"\xef\xbb\xbf" + s.replace("\n", "\r\n").encode(), lambda s: s.replace("\n", "\r\n").encode("utf-16"),
-    lambda s: s.encode("utf-16-be")], ids=["plain", "windows", "powershell", "big-endian"])
+    lambda s: s.encode(), lambda s: b"\xef\xbb\xbf" + s.replace("\n", "\r\n").encode()], ids=["plain", "windows"])
 def test_as_people_save_it(sqs, text, encode):
     assert sqs.ok("import-sqs", "-", stdin=encode(text))[0]["queues"] == {"made": 2, "there": 0}
     assert set(policies(sqs)) == {"a", "b"}

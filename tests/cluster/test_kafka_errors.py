@@ -195,7 +195,7 @@ def check(tmp_path, content):
     (b"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN", "sasl.username"),
     (b"# comment\racks=1\r", "acks"),
     (b"sasl.password: hunter2", "name=value"),
-    ("client.id=a".encode("utf-16"), "UTF-16")])
+    ("client.id=a".encode("utf-16"), "line 1 is not UTF-8")])
 def test_check_refuses_unusable_properties(tmp_path, content, cause):
     done = check(tmp_path, content)
     assert done.returncode == 2 and cause in done.stderr and "hunter2" not in done.stderr, done

@@ -1,4 +1,4 @@
-/* Whatever a file holds, each queue found in it has a name; and a text in UTF-16 becomes UTF-8. */
+/* Whatever a file holds, each queue found in it has a name; and the reader of text passes only UTF-8. */
 #include "cli/transfer/sqs_export.h"
 
 #include "base/encoding.h"
@@ -19,12 +19,8 @@ static void check(struct span text) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct buf out;
-    check(span_of(data, size));
-    buf_init(&out, SIZE_MAX);
-    encoding_narrow(span_of(data, size), &out);
-    assert(span_is_utf8(buf_span(&out)));
-    check(buf_span(&out));
-    buf_release(&out);
+    const struct file_text file = encoding_read(span_of(data, size));
+    assert(file.error != NULL ? file.line > 0 && file.line <= size : span_is_utf8(file.text));
+    check(file.text);
     return 0;
 }

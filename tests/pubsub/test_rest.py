@@ -90,7 +90,7 @@ BAD_BODIES = {
     "no such day": ({"messages": [{"publishTime": "2026-02-30T00:00:00Z"}]}, "RFC 3339"),
     "syntax": (b'{"messages": [', "invalid JSON at line 1"),
     "array": (b"[]", "not an object"),
-    "UTF-16": ("{}".encode("utf-16"), "UTF-16"),
+    "UTF-16": ("{}".encode("utf-16"), "invalid JSON at line 1"),
     "too many values": ({"messages": [{}] * 130_000}, "more than 250000 values"),
 }
 

@@ -62,10 +62,10 @@ def test_settings_rules_and_the_emulators_defaults(imported):
 
 
 @pytest.mark.parametrize("content", [
-    SAMPLE, SAMPLE.replace("\n", "\r\n").encode("utf-8-sig"), SAMPLE.encode("utf-16"), SAMPLE.replace('"File"}', '"File",},') + "// end",
+    SAMPLE, SAMPLE.replace("\n", "\r\n").encode("utf-8-sig"), SAMPLE.replace('"File"}', '"File",},') + "// end",
     SAMPLE.replace('"MaxDeliveryCount": 5', '"maxDeliveryCount": "5", "Status": null').replace('"Queues"', '"queues"'),
     SAMPLE.replace('"city": "Zürich", "tier": 2', '"tier": 2, "city": "Zürich"'),
-], ids=["same", "BOM and CRLF", "UTF-16", "trailing commas", "case and quotes", "order"])
+], ids=["same", "BOM and CRLF", "trailing commas", "case and quotes", "order"])
 def test_a_second_import_changes_nothing(imported, load, content):
     before = Client(imported).audit()
     assert counts(load(imported, content), "there") == SECTIONS

@@ -59,7 +59,9 @@ static void unusable_secrets_have_clear_errors(void) {
     write_key(span_str(""));
     CHECK(fails_with("key", "empty"));
     write_key(span_of("\xff\xfex", 4));
-    CHECK(fails_with("key", "UTF-8"));
+    CHECK(fails_with("key", "secret key: line 1 is not UTF-8; save the file as UTF-8"));
+    write_key(span_of("a\nb\0", 4));
+    CHECK(fails_with("key", "line 2 contains a NUL byte"));
     write_key(span_of(large, sizeof large));
     CHECK(fails_with("key", "larger"));
     CHECK(mkfifo("pipe", 0600) == 0 && fails_with("pipe", "regular") && unlink("pipe") == 0);

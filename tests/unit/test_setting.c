@@ -38,10 +38,10 @@ static void tokens(void) {
     CHECK(is_refused(span_str("one two"), "space"));
     CHECK(is_refused(span_str("one\ttwo"), "control"));
     CHECK(is_refused(span_str("g\xc3\xbcnstig"), "ASCII"));
-    CHECK(is_refused(span_of("\xff\xfes\0e\0", 6), "UTF-16"));
-    CHECK(is_refused(span_of("\xfe\xff\0s\0e", 6), "UTF-16"));
-    CHECK(is_refused(span_of("s\0e\0\r\0\n\0", 8), "UTF-16"));
-    CHECK(is_refused(span_of("s\0", 2), "control"));
+    CHECK(is_refused(span_of("\xff\xfes\0e\0", 6), "save the file as UTF-8"));
+    CHECK(is_refused(span_of("\xfe\xff\0s\0e", 6), "save the file as UTF-8"));
+    CHECK(is_refused(span_of("s\0e\0\r\0\n\0", 8), "save the file as UTF-8"));
+    CHECK(is_refused(span_of("s\0", 2), "NUL"));
     char text[SETTING_TOKEN_BYTES + 1];
     memset(text, 'x', sizeof text);
     struct span got;
@@ -89,36 +89,24 @@ static void durations(void) {
         CHECK_EQ(duration(wrong[i]), -1);
 }
 
+static void check_refused_text(struct span bytes, size_t line, const char *error) {
+    const struct file_text file = encoding_read(bytes);
+    CHECK_EQ(file.line, line);
+    CHECK(file.error != NULL && span_starts_with(span_str(file.error), error) &&
+          strstr(file.error, "; save the file as UTF-8") != NULL);
+}
+
 static void encodings(void) {
-    CHECK(encoding_is_wide(span_str("text")) == NULL);
-    CHECK(encoding_is_wide(span_str("")) == NULL);
-    CHECK(encoding_is_wide(span_of("a\0bc", 4)) == NULL);
-    CHECK(strcmp(encoding_is_wide(span_of("\xff\xfe\0\0", 4)), "UTF-32") == 0);
-    CHECK(strcmp(encoding_is_wide(span_of("\xff\xfe", 2)), "UTF-16") == 0);
-    CHECK(strcmp(encoding_is_wide(span_of("\0a\0b", 4)), "UTF-16") == 0);
-    CHECK(span_equal_str(encoding_skip_mark(span_str("\xef\xbb\xbfx")), "x"));
-    CHECK(span_equal_str(encoding_skip_mark(span_str("\xef\xbb")), "\xef\xbb"));
+    const struct file_text file = encoding_read(span_str("\xef\xbb\xbfGr\u00f6\u00dfe\r\n"));
+    CHECK(file.error == NULL && span_equal_str(file.text, "Gr\u00f6\u00dfe\r\n"));
+    CHECK(encoding_read((struct span){0}).error == NULL);
+    check_refused_text(span_str("\xef\xbb"), 1, "is not UTF-8");
+    check_refused_text(span_str("a\r\n\nGr\xf6\xdf\n\xff"), 3, "is not UTF-8");
+    check_refused_text(span_str("a\n\xc3"), 2, "is not UTF-8");
+    check_refused_text(span_of("a\nb\0", 4), 2, "contains a NUL byte");
+    check_refused_text(span_of("\xff\xfe\x61\0", 4), 1, "is not UTF-8");
+    check_refused_text(span_of("\0a\0b", 4), 1, "contains a NUL byte");
     CHECK_EQ(encoding_trim(span_str(" \n\t")).n, 0);
-}
-
-static void check_narrow(struct span utf16, const char *expected) {
-    struct buf out;
-    buf_init(&out, SIZE_MAX);
-    encoding_narrow(utf16, &out);
-    CHECK(span_equal_str(buf_span(&out), expected));
-    buf_release(&out);
-}
-
-static void wide_texts(void) {
-    check_narrow(span_of("\xff\xfe\x61\0\xe9\0\xac\x20", 8), "a\xc3\xa9\xe2\x82\xac");
-    check_narrow(span_of("\xfe\xff\0\x61\xd8\x3d\xde\0", 8), "a\xf0\x9f\x98\x80");
-    check_narrow(span_of("\0\x61\0\x62", 4), "ab");
-    check_narrow(span_of("\x61\0\x62\0", 4), "ab");
-    /* Halves of pairs, and half a character. */
-    check_narrow(span_of("\x61\0\x3d\xd8\x62\0", 6), "a\xef\xbf\xbd\x62");
-    check_narrow(span_of("\x61\0\0\xde\x3d\xd8", 6), "a\xef\xbf\xbd\xef\xbf\xbd");
-    check_narrow(span_of("\x61\0\x62", 3), "a\xef\xbf\xbd");
-    check_narrow(span_str(""), "");
 }
 
 int main(void) {
@@ -126,6 +114,5 @@ int main(void) {
     RUN(tokens);
     RUN(durations);
     RUN(encodings);
-    RUN(wide_texts);
     return check_done();
 }

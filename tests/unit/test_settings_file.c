@@ -44,8 +44,10 @@ static void editors(void) {
     IS("  http\t=\t:1  \t\n \ndata = /d \r", clean);
     IS("\u00a0http\u00a0=\u00a0:1\u200b\n\u00a0\ndata = /d\u00a0# here\n", clean);
     IS("data = \"\u00a0d\"\nname = voil\u00e0\n", "|data=\u00a0d@1 |name=voil\u00e0@2 ");
-    CHECK(strcmp(read_bytes("h\0t\0=\0", 6), "!is UTF-16: save it as UTF-8@1") == 0);
-    CHECK(strcmp(read_bytes("a = b\0c\n", 8), "!contains a control character@1") == 0);
+    CHECK(strcmp(read_bytes("h\0t\0=\0", 6), "!contains a NUL byte; save the file as UTF-8@1") ==
+          0);
+    CHECK(strcmp(read_bytes("a = b\1c\n", 8), "!contains a control character@1") == 0);
+    IS("a = b\n# Gr\xf6\xdf\n", "!is not UTF-8; save the file as UTF-8@2");
 }
 
 static void names(void) {

@@ -318,6 +318,7 @@ static int enqueue_lines(struct remote *r, const struct enqueue *e) {
     struct lines_run run = {.started_us = clock_monotonic_us(), .shows_progress = !is_quiet};
     struct input_lines in;
     input_lines_init(&in, STDIN_FILENO, LIMIT_PAYLOAD_MOST);
+    in.has_payloads = true;
     out_begin(&run.out, r->cli, true, OUT_COLUMNS(batch_columns));
     int code = send_lines(r, e, &run, &in);
     input_lines_release(&in);

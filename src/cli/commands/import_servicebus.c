@@ -249,7 +249,7 @@ static int read_file(struct import *im, const char *path) {
     struct buf text;
     struct config_error error;
     buf_init(&text, TEXT_BYTES_MAX);
-    int code = input_read_output(im->cli, path, CONFIG_BYTES_MAX, &text);
+    int code = input_read_text(im->cli, path, CONFIG_BYTES_MAX, &text);
     if (code < 0 && !servicebus_config_read(&im->config, buf_span(&text), &error)) {
         buf_clear(&text);
         if (error.line > 0)

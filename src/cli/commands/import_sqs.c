@@ -294,7 +294,7 @@ static int read_file(struct import *im, const char *path) {
     struct buf text;
     struct sqs_export_error error;
     buf_init(&text, TEXT_BYTES_MAX);
-    int code = input_read_output(im->cli, path, FILE_BYTES_MAX, &text);
+    int code = input_read_text(im->cli, path, FILE_BYTES_MAX, &text);
     if (code < 0 && !sqs_export_read(&im->found, buf_span(&text), &error)) {
         const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
         if (error.line > 0)

@@ -1,6 +1,5 @@
 #include "cli/transfer/servicebus_config.h"
 
-#include "base/encoding.h"
 #include "wire/atom/rule.h"
 
 #include <stdarg.h>
@@ -360,7 +359,7 @@ bool servicebus_config_read(struct servicebus_config *config, struct span text,
     struct json_error syntax;
     struct buf json;
     buf_init(&json, SIZE_MAX);
-    buf_add_span(&json, encoding_skip_mark(text));
+    buf_add_span(&json, text);
     blank_extensions(&json);
     config->tree = json_parse(buf_span(&json), &syntax);
     buf_release(&json);

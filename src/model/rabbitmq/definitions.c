@@ -1,16 +1,11 @@
 #include "model/rabbitmq/definitions.h"
 
-#include "base/json.h"
-
 #include <string.h>
 
 void definitions_mend(struct buf *text) {
     uint8_t *comma = NULL;
     bool is_text = false;
-    size_t i = json_mark_bytes(buf_span(text));
-    if (i > 0)
-        memset(text->p, ' ', i);
-    for (; i < text->n; i++) {
+    for (size_t i = 0; i < text->n; i++) {
         uint8_t c = text->p[i];
         if (is_text && c == '\\') {
             i++;

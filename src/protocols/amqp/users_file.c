@@ -39,8 +39,9 @@ static bool read_file(const char *path, struct buf *text, struct trouble *troubl
         fclose(f);
     if (ok && text->n > FILE_BYTES_MAX)
         return refuse(trouble, "", span_str("file"), "too large");
-    const char *wide = ok ? encoding_is_wide(buf_span(text)) : NULL;
-    return ok && (wide == NULL || refuse(trouble, "it is ", span_str(wide), "save it as UTF-8"));
+    const struct file_text file = encoding_read(buf_span(text));
+    buf_consume(text, text->n - file.text.n);
+    return ok && (file.error == NULL || trouble_say(trouble, "line %zu %s", file.line, file.error));
 }
 
 static bool add_permission(struct amqp_settings *t, const struct permission *p,

@@ -112,7 +112,7 @@ const struct xml *xml_parse(struct span text, struct arena *arena, struct xml_er
         return NULL;
     }
     /* .NET declares UTF-16 in texts that it then sends as UTF-8. */
-    const char *encoding = encoding_is_wide(text) == NULL && span_is_utf8(text) ? "UTF-8" : NULL;
+    const char *encoding = encoding_read(text).error == NULL ? "UTF-8" : NULL;
     struct reader r = {.parser = XML_ParserCreate(encoding), .arena = arena, .error = error};
     assert(r.parser != NULL);
     struct xml *root = NULL;

@@ -312,14 +312,9 @@ void *pb_from_json(const ProtobufCMessageDescriptor *type, struct span text, uns
                    struct arena *arena, struct pb_error *ret_error) {
     struct reader r = {.arena = arena, .flags = flags, .error = ret_error};
     void *message = new_message(&r, type);
-    const char *wide = encoding_is_wide(text);
     text = encoding_skip_mark(text);
     if (encoding_trim(text).n == 0)
         return message;
-    if (wide != NULL) {
-        pb_fail(ret_error, "the JSON is in %s: send UTF-8", wide);
-        return NULL;
-    }
     if (text.n > PB_JSON_VALUES_MAX && json_count_values(text) > PB_JSON_VALUES_MAX) {
         pb_fail(ret_error, "the JSON has more than %d values", PB_JSON_VALUES_MAX);
         return NULL;

@@ -84,7 +84,8 @@ def test_a_token_file_as_it_is_saved(start, tmp_path, data):
 
 
 @pytest.mark.parametrize("data, cause", [
-    (PLAIN.encode("utf-16"), "UTF-16"), ((PLAIN + "\r\n").encode("utf-16-le"), "UTF-16"), (b"\r\n", "empty"), (b"", "empty"),
+    (PLAIN.encode("utf-16"), "save the file as UTF-8"), ((PLAIN + "\r\n").encode("utf-16-le"), "save the file as UTF-8"),
+    (b"\r\n", "empty"), (b"", "empty"),
     (b"one\ntwo\n", "more than one line"), (b"one two", "a space"), ("t\u00f6ken".encode(), "not ASCII"), (b"x" * 9000, "long"),
 ], ids=["utf-16", "without a mark", "blank", "empty", "lines", "space", "umlaut", "long"])
 def test_what_is_no_token_is_refused_with_the_cause(tmp_path, data, cause):

@@ -86,7 +86,8 @@ def test_what_is_wrong_is_told_with_its_place(conf, text, said):
 def test_files_that_are_none(conf, tmp_path):
     assert refusal("--config", tmp_path / "missing") == f"nixie serve: {tmp_path}/missing: No such file or directory\n"
     assert refusal("--config", tmp_path) == f"nixie serve: {tmp_path}: Is a directory\n"
-    assert "is UTF-16: save it as UTF-8" in refusal("--config", conf("data = x\n".encode("utf-16")))
+    assert ":1: the line is not UTF-8; save the file as UTF-8" in refusal("--config", conf("data = x\n".encode("utf-16")))
+    assert ":2: the line is not UTF-8; save the file as UTF-8" in refusal("--config", conf("data = x\n# Größe\n".encode("cp1252")))
     assert "it is larger than" in refusal("--config", conf("#" * (2 << 20)))
 
 
