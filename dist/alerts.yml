@@ -24,7 +24,7 @@ groups:
             {{- else if eq $labels.kind "silent" }}a message succeeds
             {{- else if eq $labels.kind "unattended" }}its dead letters are discarded or successfully redriven, or their cause is resolved or muted
             {{- else }}a run succeeds{{ end }}
-            {{- if eq $labels.kind "late" "dying" }}, unless its cause is acknowledged or, with triage_seconds, has unattended letters{{ end }}.
+            {{- if eq $labels.kind "late" "dying" }}, unless its cause is acknowledged or has unattended letters{{ end }}.
             The queue's page in the console and `nixie queues QUEUE` show the cause and the exact condition.
           runbook_url: 'docs/runbook.md#nixieobjectivemissed'
       - alert: NixieDeadLetters

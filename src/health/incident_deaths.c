@@ -187,7 +187,7 @@ static bool next_lead_exceeds(const struct incident_state *s, const struct death
            !error_facts_of(d, deaths->error, s->minute_end).is_muted;
 }
 
-/* With a limit of 0, each error gets an incident. Otherwise the leading one does, and with `triage_ms` each that would by itself. */
+/* With a limit of 0, each error gets an incident. Otherwise the leading one does, and each that would by itself. */
 static void report_tolerated(struct incident_state *s, const struct death_facts *d,
                              struct death_limit limit) {
     for (int index; (index = find_lead(s, d)) >= 0;) {
@@ -198,7 +198,7 @@ static void report_tolerated(struct incident_state *s, const struct death_facts 
             join_page(s, d, open_dying(s, deaths, s->unreported_counts));
         }
         s->unreported -= (int64_t)deaths.deaths * EXCESS_PER_LETTER;
-        if (limit.allowed > 0 && (d->objectives->triage_ms == 0 || !next_lead_exceeds(s, d, limit)))
+        if (limit.allowed > 0 && !next_lead_exceeds(s, d, limit))
             break;
     }
     forget_tolerated(s);
@@ -479,14 +479,13 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
     const struct objectives *o = d->objectives;
     for (uint32_t i = 0; i < s->open_count; i++)
         s->open[i].has_removal = false; /* I4 */
-    if (!objectives_watch_deaths(o))
+    if (!objectives_are_set(o))
         return;
     incidents_advance(s, d, now);
     if (o->triage_ms != 0 && s->triage_from == 0)
         s->triage_from = now;
-    if (o->triage_ms != 0 || death->is_acknowledged)
-        s->failed_at = now;
-    const bool was_late = o->triage_ms != 0 && triage_note_late_death(s, death, now);
+    s->failed_at = now;
+    const bool was_late = triage_note_late_death(s, death, now);
     const bool is_known = note_if_known(s, o, death, now);
     if (!objectives_limit_deaths(o))
         return;
@@ -496,8 +495,7 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
                               .harmed_at = now,
                               .deaths = 1,
                               .lost = death->leaves_no_letter};
-    if (o->triage_ms != 0 || death->is_acknowledged)
-        outage_note_death(s, &harm);
+    outage_note_death(s, &harm);
     int64_t wait_ms = 0;
     if (death->awaits_error && incident_list_find(s, INCIDENT_DYING, death->error) == NULL)
         wait_ms = incidents_count_active(s, INCIDENT_DYING) > 0 ? ERROR_WAIT_IN_INCIDENT_MS

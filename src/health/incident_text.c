@@ -30,7 +30,8 @@ enum incident_kind incident_shown_kind(const struct objective_incident *incident
 }
 
 const char *incident_objective_name(const struct incident_view *v) {
-    switch (incident_shown_kind(v->incident)) {
+    switch (v->declared.triage_ms != 0 ? incident_shown_kind(v->incident)
+                                       : incident_first_kind(v->incident)) {
     case INCIDENT_UNATTENDED:
         return "triage_seconds";
     case INCIDENT_LATE:
@@ -286,9 +287,8 @@ static void add_mute(const char *key, struct buf *out) {
 }
 
 static void add_dying_step(const struct incident_view *v, const char *key, struct buf *out) {
-    const bool has_commands = v->declared.triage_ms != 0 && v->cause != 0;
     add_fix_for_deaths(v, key, out);
-    if (v->incident->letters > 0 && has_commands)
+    if (v->incident->letters > 0 && v->cause != 0)
         add_redrive(v, key, out);
     else if (v->incident->letters > 0)
         buf_add_str(out, ", and redrive the letters");
@@ -404,9 +404,7 @@ static void describe_own_end(const struct incident_view *v, struct buf *out) {
             out,
             v->incident->letters > 0
                 ? "its dead letters are discarded or successfully redriven, or its cause is resolved or muted"
-            : v->declared.triage_ms != 0
-                ? "its cause is resolved or muted, or its last letter is discarded or redriven"
-                : "its cause is resolved, its last letter is discarded or redriven, or the acknowledgement ends");
+                : "its cause is resolved or muted, or its last letter is discarded or redriven");
         return;
     case INCIDENT_SILENT:
         buf_add_str(out, "a message succeeds");

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+enum { UNDECLARED_QUIET_MS = 24 * 3600 * 1000 }; /* the built-in `triage_seconds` */
+
 struct error_facts error_facts_of(const struct death_facts *d, struct error_id error, int64_t now) {
     return error_id_is_known(error) ? d->error_facts(d->ctx, error, now) : (struct error_facts){0};
 }
@@ -16,7 +18,7 @@ static bool tolerates_no_death(const struct incident_state *s, const struct obje
 
 bool triage_mutes_deaths(const struct incident_state *s, const struct objectives *o,
                          bool is_muted) {
-    return is_muted && o->triage_ms != 0 && tolerates_no_death(s, o);
+    return is_muted && tolerates_no_death(s, o);
 }
 
 /* -- further harm ------------------------------------------------------------------------------ */
@@ -24,16 +26,17 @@ bool triage_mutes_deaths(const struct incident_state *s, const struct objectives
 /* A cause without an error also collects every later outage. */
 bool triage_extends_page(const struct incident_state *s, const struct objectives *o,
                          bool is_placeholder) {
-    return o->triage_ms != 0 && !is_placeholder && !tolerates_no_death(s, o);
+    return !is_placeholder && !tolerates_no_death(s, o);
 }
 
 static bool takes_harm(const struct incident_state *s, const struct objectives *o,
                        const struct objective_incident *incident, bool is_placeholder,
                        int64_t now) {
-    const int64_t quiet_ms = triage_extends_page(s, o, is_placeholder)
-                                 ? MAX(o->triage_ms, INCIDENT_QUIET_MS)
-                                 : INCIDENT_QUIET_MS;
-    return o->triage_ms != 0 && !incident_list_is_quiet(s, incident, quiet_ms, now);
+    const int64_t extended_ms =
+        o->triage_ms != 0 ? MAX(o->triage_ms, INCIDENT_QUIET_MS) : UNDECLARED_QUIET_MS;
+    return !incident_list_is_quiet(
+        s, incident, triage_extends_page(s, o, is_placeholder) ? extended_ms : INCIDENT_QUIET_MS,
+        now);
 }
 
 struct objective_incident *triage_find_page(const struct incident_state *s,
@@ -58,8 +61,6 @@ bool triage_note_late_death(struct incident_state *s, const struct death_note *d
 }
 
 bool triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now) {
-    if (d->objectives->triage_ms == 0)
-        return false;
     struct incident_state earlier = *s;
     struct objective_incident *incident = &s->open[--earlier.open_count];
     const struct error_id error = incident_error(incident);
@@ -192,6 +193,14 @@ static void open_unattended(struct incident_state *s, const struct overdue_cause
     s->must_count_letters = true;
 }
 
+/* True if neither the objective that opened the page nor `triage_seconds` is still set. */
+static bool is_declined(const struct objective_incident *incident, const struct objectives *o) {
+    const enum incident_kind kind = incident->first_kind;
+    return o->triage_ms == 0 &&
+           (kind == INCIDENT_UNATTENDED || (kind == INCIDENT_LATE && o->finish_ms == 0) ||
+            (kind == INCIDENT_DYING && !objectives_limit_deaths(o)));
+}
+
 void triage_review(struct incident_state *s, const struct incident_facts *f) {
     for (const struct overdue_cause *c = f->overdue_causes;
          c < f->overdue_causes + f->overdue_count; c++)
@@ -202,10 +211,10 @@ void triage_review(struct incident_state *s, const struct incident_facts *f) {
         if (incident->kind != INCIDENT_UNATTENDED)
             continue;
         const struct error_facts facts = error_facts_of(&f->deaths, incident->harm.error, f->now);
-        incident->letters = f->objectives.triage_ms != 0 ? f->count_letters(f->ctx, incident) : 0;
+        incident->letters = f->count_letters(f->ctx, incident);
         incident->is_active = !error_id_is_mixed(incident->harm.error) &&
                               takes_harm(s, &f->objectives, incident, facts.is_placeholder, f->now);
-        if (incident->letters == 0 && !facts.awaits_fix)
+        if ((incident->letters == 0 && !facts.awaits_fix) || is_declined(incident, &f->objectives))
             incident_list_end(s, i);
     }
 }

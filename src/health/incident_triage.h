@@ -4,7 +4,7 @@
 
 #include "health/incidents.h"
 
-/* True if a page of this error stays active for `triage_ms` instead of INCIDENT_QUIET_MS. */
+/* True if a page of this error stays active for `triage_ms`, or for a day if that is off, instead of INCIDENT_QUIET_MS. */
 bool triage_extends_page(const struct incident_state *s, const struct objectives *o,
                          bool is_placeholder);
 /* True if a mute works like an acknowledgement, because a queue that tolerates no death has no share to count its deaths against. */

@@ -7,15 +7,15 @@
  *    objective tolerates it. The exceptions are the causes that a person has acknowledged or muted, or that an open page takes.
  * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Acknowledged
  *    errors do not count, and where no death is tolerated, those of one page count as one, up to twelve in all.
- * I3 An incident that has become inactive takes no more harm, so it hides nothing. Only with `triage_ms` can its page still take a new
- *    incident of the same error (incident_triage.h).
+ * I3 An incident that has become inactive takes no more harm, so it hides nothing. Its page can still take a new incident
+ *    of the same error (incident_triage.h).
  * I4 A death ends no incident. Where no death is tolerated, only a mute ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident. It can have incidents of several kinds.
  * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
  *    INCIDENT_SCHEDULE_PAGES_MAX pages about schedules.
  * I7 Deaths are judged at the end of their minute, however often the functions are called.
  * I8 No event lowers a count of unresolved letters or late messages. The review asks for those of each incident.
- * I9 No page ends while its error is acknowledged or, with `triage_ms`, has letters that are unattended or only acknowledged. Its
+ * I9 No page ends while its error is acknowledged, or has letters that are unattended or only acknowledged. Its
  *    last incident of that error becomes one of the kind INCIDENT_UNATTENDED instead. */
 #pragma once
 
@@ -166,9 +166,8 @@ void incidents_release(struct incident_state *s);
 struct error_facts {
     bool is_acknowledged; /* one of them is */
     bool is_placeholder;  /* their failures came without an error */
-    /* One is acknowledged, and nobody has discarded its last letter. With `triage_ms`, its letters also outlast the acknowledgement. */
+    /* One is acknowledged, and nobody has discarded its last letter. Its letters also outlast the acknowledgement. */
     bool awaits_fix;
-    /* Only with `triage_ms`: */
     bool is_muted; /* all of them are */
     bool has_unattended_letters;
 };

@@ -36,8 +36,7 @@ static struct error_id error_named(char name) {
 
 static bool is_unattended(const struct world *w, const struct stored_letter *l) {
     const struct cause *cause = &w->causes[(int)l->error];
-    return w->facts.objectives.triage_ms != 0 && l->error != 0 && !cause->is_muted &&
-           l->died_at > cause->attended_until;
+    return l->error != 0 && !cause->is_muted && l->died_at > cause->attended_until;
 }
 
 /* Of one error, or of all. */
@@ -84,12 +83,11 @@ static int64_t newest_due_at(void *ctx, int64_t until) {
 static struct error_facts error_facts(void *ctx, struct error_id error, int64_t now) {
     const struct world *w = ctx;
     const uint64_t name = error.cause != 0 ? error.cause : error.title_hash;
-    return (struct error_facts){.is_acknowledged = now < w->causes[name].acknowledged_until,
-                                .awaits_fix = now < w->causes[name].acknowledged_until,
-                                .is_placeholder = name == '?',
-                                .is_muted =
-                                    w->facts.objectives.triage_ms != 0 && w->causes[name].is_muted,
-                                .has_unattended_letters = count_unattended(w, error) > 0};
+    return (struct error_facts){
+        .is_acknowledged = now < w->causes[name].acknowledged_until,
+        .awaits_fix = now<w->causes[name].acknowledged_until, .is_placeholder = name == '?',
+                          .is_muted = w->causes[name].is_muted,
+                          .has_unattended_letters = count_unattended(w, error)> 0};
 }
 
 static uint64_t count_deaths(void *ctx, struct error_id error, int64_t from, int64_t until,
@@ -122,7 +120,7 @@ static void list_overdue(struct world *w) {
     w->facts.overdue_count = 0;
     for (const struct stored_letter *l = w->letters; l < w->letters + w->letter_count; l++) {
         struct overdue_cause **cause = &listed[(int)l->error];
-        if (*cause == NULL && is_unattended(w, l) &&
+        if (*cause == NULL && is_unattended(w, l) && w->facts.objectives.triage_ms != 0 &&
             w->facts.now - l->died_at >= w->facts.objectives.triage_ms) {
             *cause = &w->overdue[w->facts.overdue_count++];
             **cause = (struct overdue_cause){error_named(l->error), .died_at = l->died_at};

@@ -50,7 +50,7 @@ static const struct {
     {&zero, "dA 600m dA 1m", "dying:A"},
     {&zero, "dA 1m s 29m dA 1m", "dying:A"},
     {&zero, "dA 1m s 30m dA 1m", "(dying:A) dying:A"},
-    {&zero, "dA 1m s 30m dA 1m xA", "dying:A"},
+    {&zero, "dA 1m s 30m dA 1m xA", "(kept:A) dying:A"},
     {&zero, "dA 1m s 30m rA 1m", "(dying:A)"},
     {&zero, "dA 2dB 1m", "dying:B dying:A+"},
     {&zero, "dA 5m dB 1m", "dying:A dying:B+"},
@@ -72,7 +72,7 @@ static const struct {
     {&zero, "dA tA 9999m", "dying:A"},
     {&zero, "2dA 1m 2tA xA", "dying:A"},
     {&zero, "dA 9999m tA fA 1439m", "dying:A"},
-    {&zero, "dA 9999m tA fA 1440m", ""},
+    {&zero, "dA 9999m tA fA 1440m", "kept:A"},
 
     /* Surges */
     {&zero, "28pA 99dA 1m", "dying:A"},
@@ -81,15 +81,16 @@ static const struct {
     {&zero, "60pA 45dA 1m", "dying:A"},
     {&zero, "60pA 46dA 1m", "(dying:A) dying:A"},
     {&zero, "60pA 46dA 1m 999dA 1m", "(dying:A) dying:A"},
-    {&zero, "60pA 46dA 1m 56xA", "dying:A"},
+    {&zero, "60pA 46dA 1m 56xA", "kept:A dying:A"},
     {&zero, "dA 99m 10dA 1m", "dying:A"},
     {&zero, "dA 99m 11dA 1m", "(dying:A) dying:A"},
     {&zero, "50dA 64m 99dA 1m", "dying:A"},
     {&zero, "50dA 65m 99dA 1m", "(dying:A) dying:A"},
-    {&tenth, "20dA 70pA 99dA 20m", "(dying:A) dying:A"},
-    {&tenth, "20dA 70pA 99dA 20m 200s 1m", ""},
-    {&tenth, "999dA 120m 20dA 280s 1m", "dying:A"},
-    {&tenth, "999dA 120m 20dA 279s 1m", "(dying:A) dying:A"},
+    {&tenth, "20dA 70pA 99dA 20m", "dying:A"},
+    {&tenth, "20dA 70pA 299dA 20m", "(dying:A) dying:A"},
+    {&tenth, "20dA 70pA 299dA 20m 200s zA 1m", ""},
+    {&tenth, "12dA 120m 120dA 1088s 1m", "dying:A"},
+    {&tenth, "12dA 120m 120dA 1087s 1m", "(dying:A) dying:A"},
 
     /* Acknowledged causes */
     {&zero, "dA 1m aA s 1439m", "dying:A"},
@@ -114,15 +115,15 @@ static const struct {
     {&tenth, "30dA 1m aA 999s 600m 300dA 1m 999s 600m 999dA 1m", "(dying:A) dying:A"},
     {&tenth, "30dA 1m aA 999s 600m 300dA 1m 999s zA 1m", ""},
     {&tenth, "30dA 1m aA 999s 600m zA 1m", ""},
-    {&tenth, "30dA 1m 999s 600m aA 299dA 1m", ""}, /* without an incident */
-    {&tenth, "30dA 1m 999s 600m aA 300dA 1m", "dying:A"},
+    {&tenth, "30dA 1m 999s 600m aA 299dA 1m", "kept:A"},
+    {&tenth, "30dA 1m 999s 600m aA 300dA 1m", "kept:A dying:A"},
     {&tenth, "aA 200pA", ""},
     {&tenth, "aA 200pA 50dA 1m", "dying:A"},
     {&tenth, "10dA 1m aA 5dB 1m", ""},
-    {&finish, "EA L aA F s 600m", "(kept:A)"}, /* I9 */
+    {&finish, "EA L aA F s 600m", "kept:A"}, /* I9 */
     {&finish, "EA L aA F s 1440m", ""},
     {&finish, "EA L aA F s zA", ""},
-    {&none, "EA DB aA SB", "(kept:A)"},
+    {&none, "EA DB aA SB", "kept:A"},
     {&all, "EA L aA 5m 99dA 1m", "late"},
     {&all, "EA L aA 120m 99dA 1m", "late"},
     {&all, "EA L aA 1m s 40m 99dA 1m", "(late) dying:A"},
@@ -137,6 +138,9 @@ static const struct {
     {&hourly, "20R 60m 20dA 1m", "dying:A"},
 
     /* Unattended letters */
+    {&tenth, "dA 9999m", ""},
+    {&tenth, "30dA 1m 999s 1400m 30dA 1m", "kept:A"},
+    {&tenth, "30dA 1m 999s 1441m 30dA 1m", "(kept:A) dying:A"},
     {&triage, "dA 1439m", ""},
     {&triage, "dA 1440m", "kept:A"},
     {&triage, "dA 1m s 1440m", "(kept:A)"},
@@ -184,7 +188,6 @@ static const struct {
     {&triage, "uA 20dA dB 1m", "dying:B"},
     {&triage, "uA 20dA dB 9m 20dA 1m", "dying:B dying:A+"},
     {&triage, "uA 20dA 1m 999s 1m", ""},
-    {&tenth, "uA 20dA dB 1m", "dying:A"},
 
     /* Errors that are reported late */
     {&zero, "d? eA 1m", "dying:A"},
@@ -199,9 +202,9 @@ static const struct {
     {&tenth, "1000s 1m 12dA 1m", "dying:A"},
     {&tenth, "5dA 9dB 1m", "dying:B"},
     {&tenth, "50dA 1m 199s 1m", "dying:A"},
-    {&tenth, "50dA 1m 200s 1m", ""},
+    {&tenth, "50dA 1m 200s 1m", "kept:A"},
     {&tenth, "50dA 1m s 29m", "dying:A"},
-    {&tenth, "50dA 1m s 30m", ""},
+    {&tenth, "50dA 1m s 30m", "kept:A"},
     {&tenth, "50dA 9999m", "dying:A"},
     {&tenth, "50dA 1m 50xA", ""},
     {&tenth, "999dA 10m 11dB 1m", "dying:A"},
@@ -214,7 +217,7 @@ static const struct {
     {&tenth, "C dA 60m dA 60m dA 60m dA 60m dA 60m dA 60m dA 60m 9dA 1m", ""},
     {&tenth, "C 10dA 1m", ""},
     {&tenth, "C 11dA 30m", "dying:A"},
-    {&tenth, "C 11dA 31m", ""},
+    {&tenth, "C 11dA 31m", "kept:A"},
     {&zero, "C dA 31m dA 1m", "(dying:A) dying:A"},
     {&hourly, "11dA 1m", ""},
     {&hourly, "12dA 1m", "dying:A"},
@@ -247,14 +250,16 @@ static const struct {
     /* Pages with several kinds */
     {&all, "EA L VB dA 1m", "late schedule:B+ dying:A+"},
     {&all, "EA dA 6m L", "dying:A late+"},
-    {&all, "EA dA 7m L", "dying:A late"},
+    {&all, "EA dA 7m L", "dying:A late+"},
+    {&all, "EA dA 1m s 31m L", "(dying:A) late"},
     {&all, "EB L dA 1m", "late dying:A"},
     {&all, "L VB dA 1m", "late schedule:B+ dying:A"},
     {&all, "VB 1m L", "schedule:B late+"},
     {&all, "L 60m VB", "late schedule:B+"},
     {&all, "L 99DB", "late schedule:B"},
     {&all, "E? 99DB d? eA 1m", "schedule:B dying:A+"},
-    {&none, "EA DA DB 6m DC", "schedule:A schedule:B+ schedule:C"},
+    {&none, "EA DA DB 6m DC", "schedule:A schedule:B+ schedule:C+"},
+    {&none, "EA DA DB 6m EB DC", "schedule:A schedule:B+ schedule:C"},
 };
 
 static void each_script_leaves_its_incidents(void) {
@@ -290,7 +295,7 @@ static void old_incidents_merge_and_keep_their_letters(void) {
         CHECK(newest->opened_at == w->facts.now && newest->page == newest->id);
     }
     CHECK_EQ(w->state.open_count, INCIDENT_INACTIVE_MAX);
-    play(w, "24xA 23xB");
+    play(w, "24xA 23xB zB");
     CHECK_EQ(w->state.open_count, 1);
     world_free(w);
 }
@@ -341,12 +346,14 @@ static void a_clock_that_is_set_back_delays_no_page(void) {
 
 static void only_harm_is_worth_a_record(void) {
     struct world *w = world_new(&tenth);
-    play(w, "100s 5dA");
-    CHECK(incidents_digest(&w->state, &tenth) == 0);
+    play(w, "100s dA");
+    const uint64_t tolerated = incidents_digest(&w->state, &tenth);
+    play(w, "4dA");
+    CHECK(incidents_digest(&w->state, &tenth) == tolerated);
     play(w, "100dA");
     const uint64_t digest = incidents_digest(&w->state, &tenth);
     play(w, "100dA");
-    CHECK(digest != 0 && incidents_digest(&w->state, &tenth) == digest);
+    CHECK(digest != tolerated && incidents_digest(&w->state, &tenth) == digest);
     world_free(w);
 }
 

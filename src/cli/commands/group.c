@@ -344,8 +344,7 @@ const struct command group_command = {
         "grow tenfold. That ends early when you resolve the cause, or redrive its last letter. Without --for,\n"
         "a discard of that letter ends it too, and a cause that has no error is acknowledged only until 30 minutes\n"
         "pass without a death.\n\n"
-        "Use --mute for failures that you expect. They send no alerts, but still count against a dead_share above 0.\n"
-        "In a queue without the objective triage_seconds, they also count against finish_seconds.\n\n"
+        "Use --mute for failures that you expect. They send no alerts, but still count against a dead_share above 0.\n\n"
         "Neither hides an outage: three late messages without a success still page.\n",
     .examples =
         "  nixie group v3:0123\n"

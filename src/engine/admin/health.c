@@ -34,8 +34,7 @@ uint64_t health_retried_cause(const struct engine *e, const struct queue *q) {
     for (const struct retry_cause *c = NULL; (c = retry_cause_next(&e->st, q, c));) {
         if (c->count == 0 || health_is_downtime_cause(e, c))
             continue;
-        const bool is_muted =
-            q->effective.objectives.triage_ms != 0 && retrying_rules(e, c)->is_muted;
+        const bool is_muted = retrying_rules(e, c)->is_muted;
         if (top == NULL || (is_muted != is_top_muted ? is_top_muted : c->count > top->count)) {
             top = c;
             is_top_muted = is_muted;
@@ -184,7 +183,7 @@ struct objective_view engine_objectives(const struct engine *e, int64_t now, str
         .misses_finish_time = facts.late_since != 0 || facts.drops.late_since != 0,
         .limit = facts.limit,
         .silent_ms = facts.silent_ms,
-        .misses_triage_time = facts.unattended.letters > 0,
+        .misses_triage_time = facts.unattended.letters > 0 && facts.declared.triage_ms != 0,
         .misses_death_limit = facts.excess.failing_since != 0,
         .misses_success_time =
             facts.declared.success_ms != 0 && facts.silent_ms >= facts.declared.success_ms};

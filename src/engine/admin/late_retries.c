@@ -37,8 +37,7 @@ static void list_excused(struct walk *w, const struct queue *q, int64_t now) {
     for (const struct retry_cause *c = NULL;
          (c = retry_cause_next(st, q, c)) && w->excused_count < EXCUSED_CAUSES_MAX;) {
         const uint64_t key = c->image.key;
-        const bool is_muted =
-            q->effective.objectives.triage_ms != 0 && retrying_rules(w->engine, c)->is_muted;
+        const bool is_muted = retrying_rules(w->engine, c)->is_muted;
         const struct group *cause = cause_primary(st, key);
         const bool is_acknowledged = cause_excuses_late_messages(st, cause, now);
         w->is_outage_acknowledged |= is_acknowledged && cause->image.state_at >= w->succeeded_at;

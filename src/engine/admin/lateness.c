@@ -158,12 +158,10 @@ static bool began_in_downtime(const struct engine *e, const struct incident_view
            now - started_at < HEALTH_WINDOW_MS;
 }
 
-/* Where pages belong to causes, the most frequent one may have its own page, or need none. */
+/* The most frequent cause may have its own page, or need none. */
 static uint64_t retried_cause(const struct engine *e, const struct queue *q,
                               const struct objective_incident *incident) {
     const struct late_retries *retries = &q->objective_state.late_retries;
-    if (q->effective.objectives.triage_ms == 0 && !retries->has_excused)
-        return health_retried_cause(e, q);
     const struct retry_cause *own = retry_cause_by_key(&e->st, incident->first_error.cause);
     if (own != NULL && own->count > 0)
         return own->image.key;

@@ -278,7 +278,7 @@ static void note_final(struct engine *e, struct queue *q, int64_t now, struct fi
 
 static struct death_note death_in(const struct engine *e, const struct queue *q,
                                   const struct group *cause, int64_t died_at) {
-    if (!objectives_watch_deaths(&q->effective.objectives))
+    if (!objectives_are_set(&q->effective.objectives))
         return (struct death_note){0};
     struct death_note death = death_note_of(e, cause, died_at);
     death.awaits_error = cause != NULL && group_awaits_errors(e, cause);

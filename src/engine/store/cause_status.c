@@ -184,19 +184,17 @@ bool group_has_unattended_letters(const struct engine_state *st, const struct gr
            (g->open > 0 && cause->image.last_seen > attended_until);
 }
 
-static bool awaits_fix(const struct engine_state *st, const struct group *cause, bool has_triage,
-                       int64_t now) {
+static bool awaits_fix(const struct engine_state *st, const struct group *cause, int64_t now) {
     if (cause->image.state != GROUP_ACKNOWLEDGED)
         return false;
     const bool is_acknowledged = group_is_acknowledged(st, cause, now);
     if (cause_has_letters(st, cause->image.key))
-        return is_acknowledged || (has_triage && !cause->image.rules.is_muted);
+        return is_acknowledged || !cause->image.rules.is_muted;
     return is_acknowledged && cause->last_departure != DEPARTURE_DISCARDED;
 }
 
 static struct error_facts error_facts(void *ctx, struct error_id error, int64_t now) {
     const struct death_context *c = ctx;
-    const bool has_triage = c->queue->effective.objectives.triage_ms != 0;
     const struct retry_cause *retries = retry_cause_by_key(c->st, error.cause);
     struct error_facts facts = {.is_placeholder =
                                     retries != NULL && cause_lacks_error(&retries->image)};
@@ -205,12 +203,12 @@ static struct error_facts error_facts(void *ctx, struct error_id error, int64_t 
         const struct group *cause = primary_of(c->st, g);
         facts.is_acknowledged |= group_is_acknowledged(c->st, cause, now);
         facts.is_placeholder |= cause_lacks_error(&cause->image);
-        facts.has_unattended_letters |= has_triage && group_has_unattended_letters(c->st, g);
-        facts.awaits_fix |= awaits_fix(c->st, cause, has_triage, now);
+        facts.has_unattended_letters |= group_has_unattended_letters(c->st, g);
+        facts.awaits_fix |= awaits_fix(c->st, cause, now);
         has_muted |= cause->image.rules.is_muted;
         has_unmuted |= !cause->image.rules.is_muted && g->count + g->open > 0;
     }
-    facts.is_muted = has_triage && has_muted && !has_unmuted;
+    facts.is_muted = has_muted && !has_unmuted;
     return facts;
 }
 

@@ -54,7 +54,7 @@ void objectives_note_success(struct engine *e, struct queue *q, int64_t now, boo
     if (!objectives_are_set(&q->effective.objectives))
         return;
     /* Among many redriven letters, a few die of the queue's usual causes. Those are new deaths, and need the others beside them. */
-    add_successes(e, q, now, !is_resent || q->effective.objectives.triage_ms != 0);
+    add_successes(e, q, now, 1);
     q->objective_state.drops = (struct drop_streak){0};
     if (!is_resent && q->effective.objectives.dead_share > 0 &&
         !q->objective_state.incidents.lacks_successes)
@@ -65,7 +65,7 @@ void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool 
                            const struct death_note *death) {
     const struct objectives *o = &q->effective.objectives;
     finish_window_add(&q->guard->finishes, now, true);
-    if (objectives_watch_deaths(o) || q->schedules != NULL)
+    if (objectives_are_set(o) || q->schedules != NULL)
         queue_note_health(&e->st, q);
     const int64_t due_ms = o->finish_ms != 0 ? MIN(o->triage_ms, o->finish_ms) : o->triage_ms;
     q->objective_state.triage_at = MIN(q->objective_state.triage_at, now + due_ms);
@@ -77,7 +77,7 @@ void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool 
 
 void objectives_note_other_successes(struct engine *e, struct queue *q, int64_t now,
                                      uint64_t count) {
-    if (!objectives_watch_deaths(&q->effective.objectives) || count == 0)
+    if (!objectives_are_set(&q->effective.objectives) || count == 0)
         return;
     add_successes(e, q, now, count);
     if (q->effective.objectives.dead_share > 0)
@@ -86,9 +86,10 @@ void objectives_note_other_successes(struct engine *e, struct queue *q, int64_t 
 
 /* -- letters ----------------------------------------------------------------------------------- */
 
-/* Notes the queue for a review, and returns it; or NULL if it has no objectives. */
+/* Notes the queue for a review, and returns it; or NULL if it has neither objectives nor incidents. */
 static struct queue *note_queue(struct engine *e, struct queue *q) {
-    if (q == NULL || !objectives_are_set(&q->effective.objectives))
+    if (q == NULL || (!objectives_are_set(&q->effective.objectives) &&
+                      q->objective_state.incidents.open_count == 0))
         return NULL;
     queue_note_health(&e->st, q);
     return q;

@@ -6,7 +6,6 @@
 #define FINISH_SECONDS_MAX (365 * 86400)
 #define DEAD_PER_HOUR_MAX 1000000000
 #define DEAD_PER_HOUR_DEFAULT 1
-#define OBJECTIVES_FORMAT 8 /* of records */
 
 enum objective {
     OBJECTIVE_FINISH = 1,
@@ -31,12 +30,9 @@ static inline bool objectives_limit_deaths(const struct objectives *o) {
     return o->has_dead_share || o->has_dead_per_hour;
 }
 
-static inline bool objectives_watch_deaths(const struct objectives *o) {
-    return o->triage_ms != 0 || objectives_limit_deaths(o);
-}
-
 static inline bool objectives_are_set(const struct objectives *o) {
-    return o->finish_ms != 0 || o->success_ms != 0 || objectives_watch_deaths(o);
+    return o->finish_ms != 0 || o->success_ms != 0 || o->triage_ms != 0 ||
+           objectives_limit_deaths(o);
 }
 
 /* The bits of those that are set. */

@@ -11,9 +11,14 @@ def site(start):
     return Triage(start, *DURABLE, objectives=WITHOUT_TRIAGE, **SLOW_RETRIES)
 
 
+def resolved_burst(site):
+    site.burst()
+    site.mark(state="resolved")
+
+
 @pytest.mark.parametrize("options, seconds", [({}, DAY), ({"for_seconds": 7 * DAY}, 7 * DAY), ({"for_seconds": 4 * HOUR}, 4 * HOUR)])
 def test_it_needs_no_open_incident_and_lasts_as_long_as_declared(site, options, seconds):
-    site.burst()
+    resolved_burst(site)
     end = site.seconds + seconds
     assert site.at_pagerduty() == [False] and site.acknowledge(**options).get("acknowledged_until") == (at(end) if options else None)
     site.restart()
@@ -22,7 +27,7 @@ def test_it_needs_no_open_incident_and_lasts_as_long_as_declared(site, options, 
     assert site.at_pagerduty() == [False]
     site.wait(HOUR)
     site.burst()
-    assert site.at_pagerduty() == [False, False]
+    assert site.at_pagerduty() == [False, True]
 
 
 @pytest.mark.parametrize("body", [{"state": "acknowledged", "for_seconds": 0}, {"state": "acknowledged", "for_seconds": 366 * DAY},
@@ -34,7 +39,7 @@ def test_an_invalid_duration_is_refused(site, body):
 
 
 def test_a_surge_is_detected_without_an_incident(site):
-    site.burst()
+    resolved_burst(site)
     site.acknowledge()
     site.wait(2 * HOUR)
     site.process([DIE] * 150)
@@ -62,7 +67,7 @@ def test_it_hides_no_outage_whose_messages_die_before_they_are_late(site):
 
 
 def test_another_cause_still_pages(site):
-    site.burst()
+    resolved_burst(site)
     site.acknowledge()
     site.process([DIE] * 50 + [error("CardError")] * 20)
     site.wait(MINUTE)
@@ -97,7 +102,7 @@ def test_it_ends_when_a_person_has_dealt_with_the_cause(site, end):
     site.restart()
     assert site.client.group(site.key())["state"] != "acknowledged"
     site.burst(12)
-    assert site.at_pagerduty() == [False]
+    assert site.at_pagerduty() == [True]
 
 
 def test_it_outlasts_a_failed_redrive_and_the_removal_of_some_letters(site):

@@ -40,8 +40,8 @@ class Incident:
     def covers(self, error, at):
         return self.kind == "dying" and error == self.error and self.first <= at <= self.last
 
-    def has_surge(self, is_acknowledged):
-        earlier = self.deaths[:-5] if is_acknowledged else self.deaths[-65:-5]
+    def has_surge(self, is_lasting):
+        earlier = self.deaths[:-5] if is_lasting else self.deaths[-65:-5]
         worst = max((sum(earlier[i:i + 5]) for i in range(len(earlier))), default=0)
         return len(self.deaths) >= 30 and sum(self.deaths[-5:]) >= max(11, 10 * worst)
 
@@ -55,6 +55,7 @@ class Model:
         self.excess = self.unreported = self.succeeded = 0
         self.originals = []  # (error, time) of edited letters, which stay until their retention ends
         self.acknowledged, self.run_error = set(), None  # errors; an acknowledgement lasts beyond the simulation
+        self.taken = set()  # errors whose page only awaits a person, and takes their further deaths
         self.runs, self.run_succeeded, self.has_dead_run = {}, 0, set()  # the due times of unfinished runs, by id
 
     def find(self, kind, error=""):
@@ -76,7 +77,7 @@ class Model:
         for error, at in deaths:
             if self.find("dying", error):
                 self.harm("dying", error, at, at)
-            elif error not in self.acknowledged:
+            elif error not in self.acknowledged and not (self.share and error in self.taken):
                 self.tolerated.append((error, at))
                 self.unreported += 1
         self.unreported -= allowed
@@ -84,7 +85,7 @@ class Model:
             counts = collections.Counter(error for error, _ in self.tolerated).most_common()
             assert not self.share or len(counts) == 1 or counts[0][1] > counts[1][1], "the simulation avoids ties"
             for error, at in self.tolerated:
-                if not self.share or error == counts[0][0]:
+                if not self.share or error == counts[0][0] or dict(counts)[error] > 10:
                     self.harm("dying", error, at, at)
             self.unreported = 0
         if self.unreported <= 0:
@@ -92,7 +93,7 @@ class Model:
         self.excess = min(20, max(0, self.excess + len(deaths) - allowed))
         for i in [i for i in self.open if i.kind == "dying" and i.is_active]:
             i.deaths.append(sum(error == i.error for error, _ in deaths))
-            if i.has_surge(i.error in self.acknowledged) and (not self.share or self.excess > 10):
+            if i.has_surge(self.share > 0 or i.error in self.acknowledged) and (not self.share or self.excess > 10):
                 self.open_surge(i, now)
             elif self.share and not self.excess and i.error not in self.acknowledged:
                 i.is_active = False
@@ -247,6 +248,7 @@ class Simulation:
                 [message] = site.claim()
                 site.settle([message], [{**DIE, "error_class": incident.error} if fails else SUCCEED])
                 model.succeeded = model.succeeded if fails else site.seconds
+                model.minute += [(None, site.seconds)] * (not fails)
             if fails:
                 model.die_again(letter, message["id"], site.seconds)
             else:
@@ -265,9 +267,9 @@ class Simulation:
         model.review(site.seconds)
 
     def compare(self):
-        """The model has no pages, so it omits the incidents that only keep one open for an acknowledged cause."""
+        """The model has no pages, so it is told of the incidents that only keep one open until its cause is attended."""
         pages = {i["page"] for i in self.site.incidents()}
-        actual = [i for i in self.site.incidents() if i["summary"] != "its cause is acknowledged"]
+        actual = [i for i in self.site.incidents() if i["kind"] != "unattended" and "acknowledge" not in i["summary"]]
         error_of = [i.get("error", "").partition(":")[0] if i["kind"] == "dying" else "" for i in actual]
         assert sorted((i["kind"], error, i["active"]) for i, error in zip(actual, error_of, strict=True)) == \
             sorted((i.kind, i.error, i.is_active) for i in self.model.open), f"at second {self.site.seconds}: {actual}"
@@ -281,6 +283,7 @@ class Simulation:
             batch = [{"payload": f"{site.seconds} {n}"} for n in range(300 if phase == "burst" else dice.randint(1, 9))]
             for message in site.post("messages", batch)["ids"]:
                 self.model.due[message] = site.seconds
+        self.model.taken = {i["error"].partition(":")[0] for i in site.incidents() if i["kind"] == "unattended" and i["active"]}
         if phase not in ("no producer", "no workers"):
             self.work(error if phase in ("bug", "burst") else None, phase == "hang" and not self.hung)
             if dice.random() < 0.1 and may_operate:

@@ -48,7 +48,7 @@ def test_an_outage_that_misses_no_objective_does_not_page(start):
     assert state == "failing" and site.raised() == []
 
 
-def test_a_late_message_pages_with_its_cause_and_again_when_it_dies_much_later(start):
+def test_a_late_message_pages_with_its_cause_and_its_death_joins_that_page(start):
     site = Pager(start, objectives={**TEN_MINUTES, **NO_DEATHS}, backoff=backoff(1000))
     site.send()
     site.settle(site.claim(), [FAIL])
@@ -60,13 +60,14 @@ def test_a_late_message_pages_with_its_cause_and_again_when_it_dies_much_later(s
     site.wait(20)
     site.process([SUCCEED])
     site.wait(2)
-    assert site.summaries() == ["KeyError: rate - jobs: a message has been due for 10m00s (objective: 10m00s), and it is still being retried",
-                                "KeyError: rate - jobs: 1 message has died (objective: 0%)",
-                                "jobs has recovered from late messages; 1 dead letter remains; 1 other incident is open"]
-    late, dying, recovery = site.documents()
-    assert [d["state"] for d in (late, dying, recovery)] == ["stalled", "failing", "healthy"]
+    assert site.summaries() == ["KeyError: rate - jobs: a message has been due for 10m00s (objective: 10m00s), and it is still being retried"]
+    assert site.kinds() == ["dying"] and site.at_pagerduty() == [True]
+    Jobs(site.client).discard(queue="jobs", why="other")
+    site.wait(2)
+    late, recovery = site.documents()
+    assert [d["state"] for d in (late, recovery)] == ["stalled", "healthy"]
     assert recovery["incident"] == {"id": late["incident"]["id"], "kind": "late", "key": late["incident"]["key"], "resolved": True}
-    assert site.at_pagerduty() == [False, True]
+    assert site.at_pagerduty() == [False]
 
 
 @pytest.mark.parametrize("options", [{}, {"priority": 3}, {"delay_seconds": 60}])
@@ -158,10 +159,13 @@ def test_a_page_quotes_the_figure_and_its_own_error(start):
     site.wait(MINUTE)
     site.process([SUCCEED] * 200)
     site.wait(MINUTE)
+    for incident in reversed(site.incidents()):
+        site.client.change_group(incident["cause"], state="resolved")
+        site.wait(2)
     assert site.summaries() == [
         "KeyError: rate - jobs: 500 of 500 messages have died (100%; objective: 10%)",
         "CardError: declined - jobs: 40 of 100 messages have died (40%; objective: 10%), 30 of them with this error",
-        "jobs has recovered from CardError: declined; 540 dead letters remain, 30 of them with that error",
+        "jobs has recovered from CardError: declined; 540 dead letters remain, 30 of them with that error; 1 other incident is open",
         "jobs has recovered from KeyError: rate; 540 dead letters remain, 510 of them with that error"]
     assert [cause["error_class"] for cause in site.documents()[1]["causes"]] == ["CardError"]
 
@@ -199,10 +203,10 @@ def test_each_incident_ends_with_its_own_letters(start, policy):
     assert [incident["letters"] for incident in site.incidents()] == [300, 2, 3] and site.figures()["excess"] == 305
     for letter in letters[1]:
         site.queue.discard(letter)
-    assert site.restart() == "failing" and site.at_pagerduty() == [True, False, True]
+    assert site.restart() == "failing" and site.kinds() == ["dying", "unattended", "dying"] and site.at_pagerduty() == [True] * 3
     Jobs(site.client).discard(queue="jobs", why="other")
     assert site.wait(2) == "healthy" and site.at_pagerduty() == [False] * 3
-    assert site.summaries()[-1] == "jobs has recovered from KeyError: rate; no dead letters remain"
+    assert site.summaries()[-1] == "jobs has recovered from KeyError: <*>; no dead letters remain"
 
 
 @pytest.mark.parametrize("resend", [lambda queue, letter: queue.replay(letter), lambda queue, letter: queue.edit(letter, payload="y")],
@@ -235,7 +239,7 @@ def test_a_letter_that_fails_its_redrive_with_the_error_of_another_incident_stay
     assert site.at_pagerduty() == [True, True] and site.figures()["excess"] == 2
     site.queue.discard(other)
     site.wait(MINUTE)
-    assert site.at_pagerduty() == [True, False] and site.incidents()[0]["error"] == "CardError: declined"
+    assert site.kinds() == ["dying", "unattended"] and site.incidents()[0]["error"] == "CardError: declined"
 
 
 def test_a_letter_that_two_incidents_keep_counts_once(start):
@@ -301,6 +305,7 @@ def test_letters_that_die_again_after_their_incident_are_new_deaths(start):
     site = Pager(start, objectives={"dead_share": 0.1})
     letters = site.process([DIE] * 20)
     calm_down(site)
+    site.client.change_group(site.incidents()[0]["cause"], state="resolved")
     site.wait(MINUTE)
     for letter in letters:
         site.queue.replay(letter)
@@ -356,7 +361,7 @@ def test_an_acknowledged_cause_pages_once_for_all_its_bursts(start, end):
         assert site.client.patch(f"/groups/{key}", {"state": "resolved"}).status == 200
     assert site.wait(MINUTE if end == "resolved" else 18 * HOUR) == "healthy"
     burst()
-    assert site.at_pagerduty() == [False, True]
+    assert site.at_pagerduty() == ([False, True] if end == "resolved" else [True])  # the page outlasts the acknowledgement
 
 
 def test_a_letter_from_before_the_objective_counts_once_it_dies_again(start):
@@ -466,7 +471,7 @@ def test_an_acknowledged_failure_survives_a_kill(start, has_retry):
 
 def test_a_failure_without_a_letter_ends_after_a_day_and_hides_nothing(start):
     site = Pager(start)
-    site.process([DIE])
+    site.process([CARD_ERROR])
     site.wait(HOUR)
     site.queue.put(objectives=NO_DEATHS, alerts=[WEBHOOK, PAGERDUTY])
     for _ in range(2):
@@ -520,6 +525,8 @@ def test_a_dead_run_pages_each_time_without_objectives(start):
     for outcome in DIE, DIE, SUCCEED, DIE:
         site.wait(HOUR)
         site.settle(site.claim(), [outcome])
+        if outcome is SUCCEED:
+            site.client.change_group(site.queue.groups()[0]["key"], state="resolved")
         site.restart()
         site.wait(0)
     assert site.at_pagerduty() == [False, True]
@@ -631,6 +638,8 @@ def test_incidents_that_end_within_a_snooze_page_once_if_their_letters_remain(st
         if not has_letters:
             for letter in letters[-30:]:
                 site.queue.discard({"id": letter})
+        else:
+            site.client.change_group(site.queue.groups()[0]["key"], state="resolved")
         site.wait(HOUR)
         assert site.kinds() == []
     assert site.raised() == []

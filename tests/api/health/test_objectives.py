@@ -189,7 +189,7 @@ def test_a_late_message_that_expires_is_no_recovery(start):
 def test_the_excess_follows_the_deaths_each_minute(start):
     site = OnCall(start, objectives={"dead_share": 0.1})
     for died, succeeded, excess, state in [(0, 500, 0, "healthy"), (20, 80, 10, "healthy"), (1, 4, 10.5, "failing"), (50, 0, 20, "failing"),
-                                           (0, 199, 0.1, "failing"), (0, 1, 0, "healthy"), (10, 0, 9, "healthy")]:
+                                           (0, 199, 0.1, "failing"), (0, 1, 0, "degraded"), (10, 0, 9, "degraded")]:
         site.process([DIE] * died + [SUCCEED] * succeeded)
         assert (site.wait(MINUTE), site.figures()["excess"]) == (state, excess)
         if excess == 10.5:

@@ -1,4 +1,4 @@
-"""With `triage_seconds`, each cause of dead letters pages once. tests/unit/test_incidents.c has the rules as a table."""
+"""Each cause of dead letters pages once. tests/unit/test_incidents.c has the rules as a table."""
 import pytest
 
 from lib.jobs import Jobs
@@ -40,6 +40,26 @@ def test_without_the_objective_it_does_not(start):
     site = Triage(start, objectives=WITHOUT_TRIAGE)
     site.process([DIE])
     assert site.wait(9 * DAY) == "healthy" and site.at_pagerduty() == []
+
+
+def test_without_the_objective_a_page_still_lasts_until_its_cause_is_attended(start):
+    site = Triage(start, objectives=WITHOUT_TRIAGE)
+    site.burst()
+    assert site.wait(9 * DAY) == "degraded" and site.at_pagerduty() == [True]
+    assert [incident["objective"] for incident in site.incidents()] == ["dead_share"] and site.figures()["missed"] == []
+    site.mark(state="resolved")
+    assert site.at_pagerduty() == [False]
+
+
+@pytest.mark.parametrize("deaths, remaining", [(1, {"dead_share": 0.05}), (30, {"finish_seconds": HOUR})], ids=["old letter", "burst"])
+def test_a_page_ends_when_its_objectives_are_turned_off(start, deaths, remaining):
+    site = Triage(start)
+    site.burst(deaths)
+    site.wait(2 * DAY)
+    assert site.at_pagerduty() == [True]
+    site.queue.put(objectives=remaining, alerts=site.queue.info()["policy"]["alerts"])
+    site.wait(2)
+    assert site.wait(DAY) == "healthy" and site.at_pagerduty() == [False]
 
 
 @pytest.mark.parametrize("seconds", [10, 610])
@@ -359,8 +379,8 @@ def test_a_kill_loses_neither_the_success_that_delays_a_page_nor_the_page(start)
 # -- muted causes -----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("objectives, state", [(RECOMMENDED, "healthy"), (WITHOUT_TRIAGE, "stalled")], ids=["triage", "as before"])
-def test_the_messages_of_a_muted_cause_are_not_late(start, objectives, state):
+@pytest.mark.parametrize("objectives", [RECOMMENDED, WITHOUT_TRIAGE], ids=["triage", "off"])
+def test_the_messages_of_a_muted_cause_are_not_late(start, objectives):
     site = Triage(start, *DURABLE, objectives=objectives, **SLOW_RETRIES)
     site.fail(5)
     site.mark(muted=True)
@@ -368,7 +388,7 @@ def test_the_messages_of_a_muted_cause_are_not_late(start, objectives, state):
     site.wait(2 * HOUR)
     site.wait(MINUTE)
     site.restart()
-    assert site.wait(MINUTE) == state and site.at_pagerduty() == ([] if state == "healthy" else [True])
+    assert site.wait(MINUTE) == "healthy" and site.at_pagerduty() == []
 
 
 def test_muted_messages_hide_no_other_late_message_and_keep_no_page_open(start):

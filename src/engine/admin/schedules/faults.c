@@ -127,7 +127,7 @@ struct schedule_facts schedule_facts_of(const struct engine *e, const struct que
                                         const struct schedule *s, int64_t now) {
     struct schedule_fault miss = schedule_miss_of(e, q, s, now);
     const struct group *cause = miss.cause != 0 ? cause_primary(&e->st, miss.cause) : NULL;
-    if (cause != NULL && cause->image.rules.is_muted && q->effective.objectives.triage_ms != 0)
+    if (cause != NULL && cause->image.rules.is_muted)
         miss = (struct schedule_fault){0};
     /* Until its first step, a refusal and a missing zone are unknown. */
     const bool is_unknown = !q->are_schedules_planned || s->step_at == INT64_MIN;
