@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "engine/alert_state.h"
 #include "engine/health.h"
 #include "engine/health_snapshot.h"
 #include "engine/queues.h"
@@ -209,7 +210,7 @@ static void write_incident(const struct incident *incident, struct json_writer *
     json_end(w, '}');
 }
 
-/* Leaves `out` empty for an empty state. */
+/* Writes changes for engine_change_alert_state. An empty state removes all of its members. */
 static void write_state(const struct alert_state *s, struct span snapshot, struct buf *out) {
     struct json_writer w;
     json_writer_init(&w, out);
@@ -221,13 +222,14 @@ static void write_state(const struct alert_state *s, struct span snapshot, struc
         write_incident(&s->incidents[i], &w);
     json_end(&w, ']');
     const size_t cursors = write_cursors(s, &w);
-    if (snapshot.n > 0) {
-        json_name(&w, "health");
-        json_put_raw(&w, snapshot);
-    }
+    json_name(&w, "health");
+    json_put_raw(&w, snapshot.n > 0 ? snapshot : span_str("null"));
     json_end(&w, '}');
-    if (s->snoozed_until == 0 && s->count + cursors == 0)
+    if (s->snoozed_until == 0 && s->count + cursors == 0) {
         buf_clear(out);
+        buf_add_str(out,
+                    "{\"snoozed_until\":null,\"incidents\":null,\"cursors\":null,\"health\":null}");
+    }
 }
 
 void alert_state_save(struct alert_state *s, struct engine *e, int64_t now, struct span queue) {
@@ -242,7 +244,7 @@ void alert_state_save(struct alert_state *s, struct engine *e, int64_t now, stru
     }
     write_state(s, buf_span(&snapshot), &json);
     buf_release(&snapshot);
-    const enum err err = engine_queue_set_alert_state(e, queue, buf_span(&json));
+    const enum err err = engine_change_alert_state(e, queue, buf_span(&json));
     s->is_changed = err != OK && err != ERR_NO_QUEUE;
     buf_release(&json);
 }

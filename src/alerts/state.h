@@ -71,7 +71,7 @@ void alert_state_read(struct span json, struct alert_state *ret);
 void alert_state_restore_health(struct alert_state *s, struct span json, struct engine *e,
                                 struct span queue);
 void alert_state_release(struct alert_state *s);
-/* Stores a changed state. While the disk is full, or a node of the cluster is too old, it stays changed. */
+/* Stores a changed state. While the disk is full, it stays changed. */
 void alert_state_save(struct alert_state *s, struct engine *e, int64_t now, struct span queue);
 
 void alert_state_snooze(struct alert_state *s, int64_t until);

@@ -10,11 +10,14 @@ struct policy;
 enum err engine_create_alert_queue(struct engine *e, int64_t now, struct span queue,
                                    const struct policy *policy, const struct act *act) MUST_CHECK;
 
-/* Members of a queue's alert state that engine_queue_set_alert_state keeps: the server's own incidents, and the history of a push
- * endpoint. */
+/* A queue's alert state is a JSON object in which several modules keep members. This sets the members of the object `changes`, removes
+ * those that are null there, and keeps all others. ERR_NO_QUEUE, ERR_DISK_FULL. */
+enum err engine_change_alert_state(struct engine *e, struct span queue,
+                                   struct span changes) MUST_CHECK;
+/* The server's own incidents, and the history of a push endpoint. */
 #define SERVER_INCIDENTS_MEMBER "server"
 #define ENDPOINT_HISTORY_MEMBER "endpoint"
-/* Sets one of them to a JSON value, or removes it if that is empty. ERR_NO_QUEUE, ERR_DISK_FULL, ERR_OLD_NODE. */
+/* The same for one member, which is removed if `value` is empty. */
 enum err engine_set_alert_member(struct engine *e, struct span queue, const char *name,
                                  struct span value) MUST_CHECK;
 

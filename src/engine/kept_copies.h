@@ -20,7 +20,7 @@ struct recall {
     uint64_t cursor;
 };
 /* Recalls some of the queue's kept copies, with one audit entry; call it until `is_done`. The queue needs no source.
- * Ids of anything else are ignored. ERR_NO_QUEUE, ERR_OLD_NODE, ERR_DISK_FULL. */
+ * Ids of anything else are ignored. ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, const struct act *act,
                             struct recall *r) MUST_CHECK;
 

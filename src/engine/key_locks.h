@@ -29,7 +29,7 @@ enum err engine_key_renew(struct engine *e, int64_t now, struct key_lock *lock) 
 void engine_key_unlock(struct engine *e, int64_t now, struct key_lock *lock,
                        const struct settle *outcome);
 
-/* `state` NULL removes it. ERR_NO_QUEUE, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_MEMORY_FULL, ERR_OLD_NODE. */
+/* `state` NULL removes it. ERR_NO_QUEUE, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_MEMORY_FULL. */
 enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, struct span key,
                               const struct span *state) MUST_CHECK;
 /* False if the key has none. */

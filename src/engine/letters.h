@@ -24,7 +24,7 @@ enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_
                        bool clear_deaths, const struct act *act) MUST_CHECK;
 
 /* Prepares a letter for a job that replays it: a kept copy, or with `force` a sent letter, becomes dead again. It leaves
- * the audit entry to the job. The errors of engine_replay, and ERR_OLD_NODE. */
+ * the audit entry to the job. The errors of engine_replay. */
 enum err engine_recall_letter(struct engine *e, int64_t now, struct span queue, uint64_t id,
                               bool force, const struct act *act) MUST_CHECK;
 
@@ -288,17 +288,17 @@ struct group_change {
     uint64_t merge_into;
     struct span split_by; /* has passed group_by_check */
 };
-/* Call before the next two. Stores the causes of a change that have only retrying messages. ERR_OLD_NODE, ERR_DISK_FULL;
+/* Call before the next two. Stores the causes of a change that have only retrying messages. ERR_DISK_FULL;
  * ERR_WRONG_STATE if there are too many causes. */
 enum err engine_group_store(struct engine *e, uint64_t key,
                             const struct group_change *change) MUST_CHECK;
 /* Why the merge or split of an existing cause is impossible, or NULL. */
 const char *engine_group_refusal(const struct engine *e, uint64_t key,
                                  const struct group_change *change);
-/* Has the stored letters of the queue's causes grouped again. ERR_NO_QUEUE, ERR_OLD_NODE, ERR_DISK_FULL. */
+/* Has the stored letters of the queue's causes grouped again. ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_regroup(struct engine *e, int64_t now, struct span queue, const struct act *act,
                         uint64_t *ret_causes) MUST_CHECK;
-/* ERR_NO_GROUP, ERR_WRONG_STATE (engine_group_refusal), ERR_OLD_NODE, ERR_DISK_FULL. */
+/* ERR_NO_GROUP, ERR_WRONG_STATE (engine_group_refusal), ERR_DISK_FULL. */
 enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
                              const struct group_change *change, const struct act *act) MUST_CHECK;
 

@@ -173,7 +173,7 @@ struct settle {
 };
 
 /* Settles n (1..LIMIT_BATCH) items in order, each OK or an error in ret_results: ERR_NO_MESSAGE,
- * ERR_WRONG_STATE, ERR_STALE_LEASE; ERR_OLD_NODE (defer, a result); ERR_TOO_LARGE (an amendment, a result); ERR_DISK_FULL (an amendment);
+ * ERR_WRONG_STATE, ERR_STALE_LEASE; ERR_TOO_LARGE (an amendment, a result); ERR_DISK_FULL (an amendment);
  * ERR_REFUSED (engine/letter_leases.h). Returns ERR_NO_QUEUE, ERR_DISK_FULL, ERR_TOO_LARGE for the
  * whole. */
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,

@@ -86,7 +86,7 @@ struct publish {
 /* Stores one copy of each message in each of its queues, and those that routing rules add: all in one frame, or none. `ret` has an entry for
  * each message, and is undefined after an error. A message that matches no binding is dropped.
  * ERR_QUEUE_FULL, ERR_TOO_LARGE (for one frame, or for RULE_STEPS_MAX), ERR_DISK_FULL, ERR_MEMORY_FULL, ERR_TOO_MANY_QUEUES,
- * ERR_NO_EXCHANGE, ERR_REFUSED (an internal topic), ERR_OLD_NODE (an idempotency key for a topic), ERR_INVALID (a reserved queue name). */
+ * ERR_NO_EXCHANGE, ERR_REFUSED (an internal topic), ERR_INVALID (a reserved queue name). */
 enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) MUST_CHECK;
 
@@ -114,7 +114,7 @@ struct adoption {
     uint64_t next; /* `after` for the next step; 0 at the end of the queue */
 };
 /* One step of turning the ordinary pending messages of an error queue into dead letters. `after` is 0 at first. A letter gets an origin
- * only if `publisher` may write to it. ERR_NO_QUEUE, ERR_WRONG_STATE (no error queue), ERR_UNCACHED, ERR_DISK_FULL, ERR_OLD_NODE. */
+ * only if `publisher` may write to it. ERR_NO_QUEUE, ERR_WRONG_STATE (no error queue), ERR_UNCACHED, ERR_DISK_FULL. */
 enum err engine_adopt(struct engine *e, int64_t now, struct span queue, uint64_t after,
                       const struct publisher *publisher, const struct act *act,
                       struct adoption *ret) MUST_CHECK;

@@ -53,9 +53,6 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
  * the new actor and reason. Resuming also closes the circuit breaker and ends throttling. ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
                             const struct act *act) MUST_CHECK;
-/* Stores the queue's snooze and open incidents (alerts/state.h). ERR_NO_QUEUE, ERR_OLD_NODE, ERR_DISK_FULL. */
-enum err engine_queue_set_alert_state(struct engine *e, struct span queue,
-                                      struct span state) MUST_CHECK;
 /* Ends throttling (model/pushback.h) and the slowdowns of `protect`, for example because the queue has another endpoint. */
 void engine_queue_unthrottle(struct engine *e, int64_t now, struct span queue);
 /* The server's defaults (model/policy/defaults.h), which apply to all queues at once. Not durable. */
@@ -114,7 +111,7 @@ struct queue_view {
     const struct policy *policy;
     const struct effective_policy *effective;
     struct span protocols;   /* model/policy/protocol_settings.h */
-    struct span alert_state; /* see engine_queue_set_alert_state */
+    struct span alert_state; /* see engine_change_alert_state */
     /* messages now, by state; STATE_SUCCEEDED: what retention still holds */
     uint64_t count[STATE_COUNT];
     uint64_t not_returned;      /* retained letters that were sent to a broker; not in `count` */

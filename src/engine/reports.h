@@ -35,7 +35,7 @@ enum report_outcome {
 #define REPORT_OUTCOME_COUNT 7
 
 /* Attaches the error, stores it until its message fails or is collected, or drops it. The caller has authorized `queue`.
- * ERR_INVALID (no id or trace context, or no texts), ERR_DISK_FULL, ERR_OLD_NODE. */
+ * ERR_INVALID (no id or trace context, or no texts), ERR_DISK_FULL. */
 enum err engine_report_error(struct engine *e, int64_t now, const struct error_report *report,
                              enum report_outcome *ret) MUST_CHECK;
 

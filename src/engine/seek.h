@@ -44,7 +44,7 @@ struct seek_progress {
 };
 
 /* Changes nothing yet. The caller frees the result. ERR_NO_QUEUE (also for the snapshot), ERR_IN_USE (the queue is in a
- * seek, or a snapshot of it is being created), ERR_REFUSED (the snapshot is of another topic), ERR_OLD_NODE,
+ * seek, or a snapshot of it is being created), ERR_REFUSED (the snapshot is of another topic),
  * ERR_WRONG_STATE (a resend into a queue whose length limit drops messages without a dead letter). */
 enum err engine_seek_begin(struct engine *e, int64_t now, const struct seek_request *r,
                            struct seek **ret) MUST_CHECK;

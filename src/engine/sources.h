@@ -32,7 +32,7 @@ struct source_put {
     enum source_backlog backlog;
 };
 /* Creates or replaces a source. Positions stay, also those of a removed one that filled the same queue from the same kind of
- * broker. ERR_TOO_LARGE at SOURCES_MAX, ERR_OLD_NODE,
+ * broker. ERR_TOO_LARGE at SOURCES_MAX,
  * ERR_TOO_MANY_QUEUES, ERR_DISK_FULL. */
 enum err engine_source_put(struct engine *e, int64_t now, const struct source_put *put,
                            const struct act *act) MUST_CHECK;
@@ -44,7 +44,7 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
                               const struct act *act) MUST_CHECK;
 
 /* Cancels the queue's jobs that send to the broker, and makes its unsent letters dead again. Letters in a request that is in
- * progress follow if it fails. *ret_count leaves them out. The source must exist. ERR_OLD_NODE, ERR_DISK_FULL. */
+ * progress follow if it fails. *ret_count leaves them out. The source must exist. ERR_DISK_FULL. */
 enum err engine_source_withdraw(struct engine *e, int64_t now, struct span name,
                                 const struct act *act, uint64_t *ret_count) MUST_CHECK;
 
@@ -59,7 +59,7 @@ void engine_source_note_queue(struct engine *e, struct span name, struct span qu
                               bool has_caught_up);
 /* Stores that the source has collected the backlog of all queues that exist now. */
 void engine_source_note_caught_up(struct engine *e, int64_t now, struct span name);
-/* ERR_OLD_NODE, ERR_DISK_FULL. */
+/* ERR_DISK_FULL. */
 enum err engine_source_forget_queue(struct engine *e, struct span name,
                                     struct span queue) MUST_CHECK;
 

@@ -9,7 +9,7 @@ struct engine;
 struct log_record;
 
 /* Sets created_at and created_by itself. ERR_IN_USE (the name or id), ERR_TOO_LARGE (LIMIT_TOKENS),
- * ERR_OLD_NODE, ERR_DISK_FULL. */
+ * ERR_DISK_FULL. */
 enum err engine_token_create(struct engine *e, int64_t now, const struct token *token,
                              const struct act *act) MUST_CHECK;
 /* May use the disk reserve, so it fails only if the log has no allocated space at all. */
@@ -21,7 +21,7 @@ const struct token *engine_token(const struct engine *e, uint64_t id);
 const struct token *engine_token_named(const struct engine *e, struct span name);
 const struct token *engine_token_at(const struct engine *e, size_t index);
 
-/* Records a sign-out, which is kept until the session would have expired. ERR_OLD_NODE, ERR_DISK_FULL;
+/* Records a sign-out, which is kept until the session would have expired. ERR_DISK_FULL;
  * ERR_TOO_LARGE if ENDED_SESSIONS_MAX are kept already. */
 #define ENDED_SESSIONS_MAX 10000
 enum err engine_session_end(struct engine *e, int64_t now, uint64_t id,

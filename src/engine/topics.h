@@ -29,7 +29,7 @@ enum err engine_subscribe(struct engine *e, int64_t now, const struct subscripti
                           const struct act *act, bool *ret_existed) MUST_CHECK;
 
 /* Creates a queue and its binding in one frame. All of the config's pointers are required. ERR_IN_USE if the queue exists;
- * ERR_NOT_EMPTY if a deleted queue of that name holds dead letters and has another order; ERR_OLD_NODE; the errors of
+ * ERR_NOT_EMPTY if a deleted queue of that name holds dead letters and has another order; the errors of
  * engine_subscribe. */
 enum err engine_subscription_create(struct engine *e, int64_t now,
                                     const struct binding_new *binding,

@@ -25,8 +25,7 @@ struct uid_matches {
     size_t count;
 };
 
-/* The queue's newest stored message with this uid, from memory. ERR_NO_QUEUE, ERR_NO_MESSAGE; ERR_OLD_NODE instead of the latter while a
- * cluster cannot index uids. */
+/* The queue's newest stored message with this uid, from memory. ERR_NO_QUEUE, ERR_NO_MESSAGE. */
 enum err engine_uid_find(const struct engine *e, struct span queue, struct span uid,
                          struct uid_match *ret) MUST_CHECK;
 

@@ -21,7 +21,7 @@ void engine_count_feedback(struct engine *e, int64_t now, struct queue *q, enum 
 void engine_note_unseen_fetch(struct engine *e, int64_t now, struct span queue,
                               enum feedback feedback);
 
-/* Both return ERR_NO_QUEUE, ERR_DISK_FULL or ERR_OLD_NODE. */
+/* Both return ERR_NO_QUEUE or ERR_DISK_FULL. */
 enum err engine_set_unseen_announced(struct engine *e, struct span queue,
                                      bool is_announced) MUST_CHECK;
 enum err engine_set_unseen_dismissed(struct engine *e, int64_t now, struct span queue,

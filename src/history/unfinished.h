@@ -1,6 +1,6 @@
 /* The history of each queue's oldest unfinished message, which may be running, blocked or waiting for a retry. One owner.
  *
- * A moment has no member for it, so it is a series of its own, under a key that earlier releases never read. Busy queues would double the
+ * A moment has no member for it, so it is a series of its own, under another key. Busy queues would double the
  * size of the history. So the series has a due time only if that is at least a minute before the one of the oldest ready message, or
  * before the present. */
 #pragma once

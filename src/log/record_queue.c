@@ -72,7 +72,7 @@ static void code_policy(struct codec *c, struct policy *p) {
 /* Without its texts. */
 static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
     struct queue_settings *s = &a->settings;
-    /* Without a declaration, the bit of `durable` holds `was_temporary`. Release 0.5 used the last bit, which 0.4 refuses. */
+    /* Without a declaration, the bit of `durable` holds `was_temporary`. Release 0.5 used the last bit. */
     bool shared_bit = a->is_declared ? a->durable : a->was_temporary, legacy_bit = false;
     CODE_FLAGS(c, &a->is_declared, &shared_bit, &a->exclusive, &a->auto_delete,
                &s->single_active_consumer, &s->has_dlx, &s->has_dlrk, &legacy_bit);
@@ -96,14 +96,7 @@ static void code_amqp(struct codec *c, struct record_queue_amqp *a) {
 static void code_queue_additions(struct codec *c, struct record_queue *q) {
     struct backlog_change *change = &q->backlog_change;
     bool has_retention_start = q->legacy_retention_start.dead_seq != 0;
-    /* Release 0.5 would abort at these alerts. The flag makes it refuse the record instead. */
-    bool has_format_6_alerts = c->out && alerts_need_format_6(q->texts.alerts);
-    bool has_format_7_alerts =
-        c->out && alerts_need_format_7(q->texts.alerts); /* likewise for 0.6 */
-    bool has_format_9_alerts = c->out && alerts_need_format_9(q->texts.alerts);   /* and for 0.8 */
-    bool has_format_11_alerts = c->out && alerts_need_format_11(q->texts.alerts); /* and for 0.10 */
-    bool needs_alert_state = q->alert_state.n > 0 || has_retention_start || has_format_6_alerts ||
-                             has_format_7_alerts || has_format_9_alerts || has_format_11_alerts;
+    bool needs_alert_state = q->alert_state.n > 0 || has_retention_start;
     bool needs_extensions = q->texts.extensions.n > 0 || change->is_pending || needs_alert_state;
     bool needs_extras = q->extras.n > 0 || needs_extensions;
     if (code_has_more(c, true))
@@ -128,9 +121,10 @@ static void code_queue_additions(struct codec *c, struct record_queue *q) {
     change->is_superseded |= !c->out;
     if (!code_has_more(c, needs_alert_state))
         return;
-    /* Without this part, the presence of the previous two implies the first two flags. */
-    CODE_FLAGS(c, &change->is_pending, &change->is_superseded, &has_format_6_alerts,
-               &has_format_7_alerts, &has_format_9_alerts, &has_format_11_alerts);
+    /* Without this part, the presence of the previous two implies the first two flags. Releases 0.6 to 0.11 set the other four. */
+    bool unused[4] = {0};
+    CODE_FLAGS(c, &change->is_pending, &change->is_superseded, &unused[0], &unused[1], &unused[2],
+               &unused[3]);
     code_data(c, &q->alert_state, 4);
     if (!code_has_more(c, has_retention_start))
         return;

@@ -287,7 +287,7 @@ void job_skip_fields(struct codec *c, struct any_record *r) {
 
 /* -- the audit ------------------------------------------------------------------------------- */
 
-/* Nodes of release 0.2 reject actions above AUDIT_LEADER_CHANGED. Later actions are stored as
+/* Actions above AUDIT_LEADER_CHANGED are stored as
  * that one, with their number in the count field, which none of them uses. */
 static void code_action(struct codec *c, struct audit_entry *a) {
     bool is_escaped = a->action > AUDIT_LEADER_CHANGED;

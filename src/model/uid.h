@@ -6,7 +6,6 @@
 #include "base/hash_table.h"
 
 #define UID_HEADER "nixie-uid"
-#define UID_FORMAT 10 /* the record format of uids, results and the role `track` */
 
 /* For engine_uid_watch. */
 struct uid_watch {

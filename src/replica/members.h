@@ -39,6 +39,6 @@ void members_inherit(struct replica *r, struct span name, int64_t missing_ms);
 /* In each turn of a leader: stores the list if a member has joined, become absent, returned or changed its version. */
 void members_turn(struct replica *r);
 
-/* On a leader. ERR_INVALID: there is no such member. ERR_IN_USE: it may be running. ERR_DISK_FULL, ERR_OLD_NODE. */
+/* On a leader. ERR_INVALID: there is no such member. ERR_IN_USE: it may be running. ERR_DISK_FULL. */
 enum err members_remove(struct replica *r, int64_t now, struct span name,
                         const struct act *act) MUST_CHECK;

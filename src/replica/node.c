@@ -116,7 +116,7 @@ static void send(struct node *n, struct postmark *e, struct span value) {
         n->has_lost = true;
 }
 
-static void send_control(struct node *n, uint8_t kind, uint64_t epoch, struct span value) {
+static struct postmark control_postmark(const struct node *n, uint8_t kind, uint64_t epoch) {
     struct postmark e = {.kind = kind,
                          .epoch = epoch,
                          .position = kind == POSTMARK_BEAT ? n->out_end : n->judge.end,
@@ -127,6 +127,11 @@ static void send_control(struct node *n, uint8_t kind, uint64_t epoch, struct sp
         e.joined = n->joined;
         e.flags = n->has_gap && !n->is_scanning && !n->is_incomplete ? REPORT_GAP : 0;
     }
+    return e;
+}
+
+static void send_control(struct node *n, uint8_t kind, uint64_t epoch, struct span value) {
+    struct postmark e = control_postmark(n, kind, epoch);
     send(n, &e, value);
 }
 
@@ -206,7 +211,8 @@ bool node_is_away(const struct node *n, const struct node_peer *p) {
 }
 
 bool node_can_succeed(const struct node *n, const struct node_peer *p) {
-    return p->sender != n->me && !node_is_away(n, p) && !p->report.is_incomplete;
+    return p->sender != n->me && !node_is_away(n, p) && !p->report.is_incomplete &&
+           p->report.format >= NODE_FORMAT_MIN;
 }
 
 static bool has_better_disk(const struct report *a, const struct report *b) {
@@ -285,6 +291,21 @@ static bool is_name_taken(struct node *n, const struct postmark *e, const struct
             r->name);
     n->duplicate = e->sender;
     return false;
+}
+
+/* N9, for a leader. Release 0.11 would exit too, so the refusal waits until no such node is running. */
+static void refuse_old_node(struct node *n, const struct postmark *e, const struct report *r) {
+    if (n->refused != e->sender)
+        log_warn("cluster: node %s runs version %s, but the cluster needs " NODE_RELEASE_MIN
+                 " or later; stop it and upgrade it",
+                 r->name, r->version);
+    n->refused = e->sender;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++)
+        if (p->report.format == 11 && !node_is_away(n, p))
+            return;
+    struct postmark beat = control_postmark(n, POSTMARK_BEAT, n->judge.epoch);
+    beat.refuses_old_nodes = true;
+    send(n, &beat, (struct span){0});
 }
 
 const struct node_peer *node_leader(const struct node *n) {
@@ -502,8 +523,18 @@ static enum node_event on_record(struct node *n, const struct carried *c, struct
     if (e.kind != POSTMARK_DATA)
         n->overhead_bytes += c->key.n + c->value.n;
     struct report r = {0};
-    if ((e.kind == POSTMARK_REPORT || e.kind == POSTMARK_CLAIM) && report_get(c->value, &r))
+    if ((e.kind == POSTMARK_REPORT || e.kind == POSTMARK_CLAIM) && report_get(c->value, &r)) {
         hear_report(n, &e, &r);
+        /* A report that precedes this node's first one may be from a process that has ended. */
+        const bool is_too_old = r.format < NODE_FORMAT_MIN && (uint64_t)c->offset >= n->joined;
+        if (is_too_old && e.sender == j->leader)
+            return fail(
+                ret, "the leader runs a release before " NODE_RELEASE_MIN
+                     ": stop all nodes for the upgrade, or first upgrade them to " NODE_RELEASE_MIN
+                     " (see docs/operations/upgrading.md)");
+        if (is_too_old && n->role == NODE_LEADS)
+            refuse_old_node(n, &e, &r);
+    }
     if (is_loss) {
         open_gap(n, &e, &r);
     } else if (n->has_gap && verdict == VERDICT_COUNTS && closes_gap(n, &e)) {

@@ -15,6 +15,7 @@
  *    evidence opens a gap: the node asks the others to rescan too, and only a node whose log covers the gap may
  *    claim. The gap closes when a leader continues the log as the topic has it.
  * N8 With a hung disk it does not claim, and a leader steps down if another node's disk is clearly faster.
+ * N9 It does not run beside a node below NODE_FORMAT_MIN. Whichever of the two does not lead exits.
  *
  * Loop thread, but for node_send. */
 #pragma once
@@ -35,6 +36,8 @@
 #define NODE_RESCAN_GRACE_MS                                                                       \
     10000 /* before a rescanning node claims: a longer log may still appear */
 #define NODES_MAX 16
+#define NODE_FORMAT_MIN 11 /* the record format of the previous release */
+#define NODE_RELEASE_MIN "0.11"
 
 enum node_role { NODE_FOLLOWS, NODE_CLAIMS, NODE_REPUBLISHES, NODE_LEADS };
 
@@ -79,6 +82,7 @@ struct node {
     int64_t gap_closed;       /* offset at which the last gap closed */
     uint64_t joined;          /* as in the postmark */
     uint64_t duplicate;       /* the last sender that was logged for using this node's name */
+    uint64_t refused;         /* the last sender that was logged for being too old (N9) */
     uint64_t foreign_records; /* skipped since the start */
     uint64_t overhead_bytes;  /* read since the newest segment began, other than log data */
     int64_t started_ms;

@@ -14,7 +14,7 @@ static uint64_t sum_of(const uint8_t *p, struct span value) {
 void postmark_put(uint8_t *p, const struct postmark *e, struct span value) {
     memset(p, 0, POSTMARK_BYTES);
     memcpy(p, magic, sizeof magic);
-    le_put16(p + 4, POSTMARK_VERSION);
+    le_put16(p + 4, e->refuses_old_nodes ? 2 : 1);
     p[6] = e->kind;
     p[7] = e->flags;
     memcpy(p + 8, e->log_id, LOG_ID_BYTES);
@@ -44,6 +44,7 @@ enum err postmark_get(struct span key, struct span value, struct postmark *ret) 
     if (key.n != POSTMARK_BYTES || le_get64(p + SUMMED_BYTES) != sum_of(p, value) ||
         p[6] < POSTMARK_DATA || p[6] > POSTMARK_REPORT || le_get64(p + 40) == 0)
         return ERR_CORRUPT;
+    ret->refuses_old_nodes = le_get16(p + 4) == 2;
     ret->kind = p[6];
     ret->flags = p[7];
     memcpy(ret->log_id, p + 8, LOG_ID_BYTES);

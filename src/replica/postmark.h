@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 
 #define POSTMARK_BYTES 112
-#define POSTMARK_VERSION 1
+#define POSTMARK_VERSION 2 /* the newest that is read; see `refuses_old_nodes` */
 #define LOG_ID_BYTES 16
 
 enum postmark_kind {
@@ -24,6 +24,8 @@ enum postmark_kind {
 
 struct postmark {
     uint8_t kind, flags;
+    /* The header has version 2 instead of 1, at which every release up to 0.11 exits and asks to be upgraded. */
+    bool refuses_old_nodes;
     uint8_t log_id[LOG_ID_BYTES]; /* random, made once: tells a topic that was made anew */
     uint64_t segment_bytes;
     uint64_t epoch;    /* of the sender's leadership; of a claim: the one that it is for */

@@ -407,8 +407,9 @@ static unsigned common_format(const struct replica *r) {
     const struct node *n = &r->node;
     unsigned common = LOG_RECORD_FORMAT;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        unsigned format = p->report.format > 0 ? p->report.format : LOG_FORMAT_VERSION;
-        if (format < common && !p->is_removed && now_ms(r) - p->heard_ms < RETIRED_MS)
+        const unsigned format = p->report.format;
+        if (format >= NODE_FORMAT_MIN && format < common && !p->is_removed &&
+            now_ms(r) - p->heard_ms < RETIRED_MS)
             common = format;
     }
     return common;

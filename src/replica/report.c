@@ -3,7 +3,7 @@
 #include "base/json.h"
 #include "base/json_member.h"
 
-#define FIRST_TAGS_DIGITS 256 /* release 0.7 ignores a longer member `tags` */
+#define FIRST_TAGS_DIGITS 256 /* the rest is in the member `more_tags` */
 
 const char *failover_reason_name(enum failover_reason reason) {
     static const char *const names[FAILOVER_REASONS] = {

@@ -35,7 +35,7 @@ struct report {
     bool is_full;      /* its disk has no room for new messages */
     bool is_cut_off;   /* clients wait there, and it can't reach the leader */
 
-    /* Optional: older nodes neither send nor read these. */
+    /* Optional: */
     uint8_t format;               /* its LOG_RECORD_FORMAT; 0 if it did not report one */
     bool is_incomplete;           /* its log lacks records, so it cannot lead */
     bool is_hung;                 /* its disk does not respond, so it cannot lead */

@@ -44,7 +44,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                             span_of(data + POSTMARK_BYTES, size - POSTMARK_BYTES), &e);
     enum { HEAD = 6, FIELDS = POSTMARK_BYTES - HEAD - 8, USED = 80 }; /* then zeros, for later */
     for (int64_t offset = 0; size > FIELDS; offset++) {
-        uint8_t key[POSTMARK_BYTES] = {'N', 'X', 'R', 'P', POSTMARK_VERSION}, again[POSTMARK_BYTES];
+        uint8_t key[POSTMARK_BYTES] = {'N', 'X', 'R', 'P', 1 + offset % POSTMARK_VERSION},
+                again[POSTMARK_BYTES];
         size_t n = data[0] < size - 1 - FIELDS ? data[0] : size - 1 - FIELDS;
         struct span value = span_of(data + 1 + FIELDS, n);
         memcpy(key + HEAD, data + 1, FIELDS);

@@ -111,6 +111,7 @@ unit_tests = [
   'net',
   'net_close',
   'node_state',
+  'old_nodes',
   'origin',
   'outcome',
   'protection',

@@ -63,8 +63,6 @@ static void every_kind_has_its_defaults(void) {
         CHECK_EQ(a.share_ppm, wanted[k].share_ppm);
         CHECK_EQ(a.within_ms, wanted[k].within_ms);
         CHECK_EQ(a.records, wanted[k].records);
-        CHECK_EQ(alerts_need_format_3(span_str(text)),
-                 k > ALERT_REDRIVE_STOPPED && k < ALERT_FAILING);
     }
 }
 

@@ -1,6 +1,7 @@
-/* The alert state in a queue's record, and the record format that alerts need. */
+/* The alert state in a queue's record. */
 #include "engine_rig.h"
 
+#include "engine/alert_state.h"
 #include "log/record_fields.h"
 
 #define QUEUE span_str("orders")
@@ -35,64 +36,41 @@ static enum err put_alerts(struct rig *rig, const char *alerts) {
                             &is_created);
 }
 
-static void it_needs_format_4_and_outlasts_a_change_of_policy(void) {
-    static const char slack[] = "[{\"kind\":\"rate\",\"format\":\"slack\",\"url\":\"https://a\"}]";
-    struct rig rig;
+static bool has_state(struct rig *rig, const char *expected) {
     struct queue_view q;
+    return engine_queue(rig->engine, QUEUE, &q) == OK && span_equal_str(q.alert_state, expected);
+}
+
+static void it_outlasts_a_change_of_policy(void) {
+    struct rig rig;
     rig_begin(&rig);
-    log_limit_format(rig.log, 3);
     CHECK(put_alerts(&rig, "[{\"kind\":\"rate\",\"url\":\"https://a\"}]") == OK);
-    CHECK(put_alerts(&rig, slack) == ERR_OLD_NODE);
-    CHECK(engine_queue_set_alert_state(rig.engine, QUEUE, STATE) == ERR_OLD_NODE);
-    log_limit_format(rig.log, 4);
-    CHECK(engine_queue_set_alert_state(rig.engine, QUEUE, STATE) == OK);
-    CHECK(put_alerts(&rig, slack) == OK);
+    CHECK(engine_change_alert_state(rig.engine, QUEUE, STATE) == OK);
+    CHECK(put_alerts(&rig, "[{\"kind\":\"rate\",\"url\":\"https://b\"}]") == OK);
     rig_restart(&rig);
-    CHECK(engine_queue(rig.engine, QUEUE, &q) == OK && span_equal(q.alert_state, STATE));
+    CHECK(has_state(&rig, "{\"snoozed_until\":7}"));
     rig_end(&rig);
 }
 
-static void the_kinds_failing_and_waiting_need_format_6(void) {
-    static const char failing[] = "[{\"kind\":\"failing\",\"url\":\"https://a\"}]";
-    static const char waiting[] = "[{\"kind\":\"waiting\",\"url\":\"https://a\"}]";
-    static const char quoted[] =
-        "[{\"kind\":\"rate\",\"url\":\"https://a\",\"secret\":\"\\\"kind\\\":\\\"failing\\\"\"}]";
+static void a_change_keeps_every_member_that_it_does_not_name(void) {
     struct rig rig;
-    struct queue_view q;
     rig_begin(&rig);
-    log_limit_format(rig.log, 5);
-    CHECK(put_alerts(&rig, failing) == ERR_OLD_NODE);
-    CHECK(put_alerts(&rig, waiting) == ERR_OLD_NODE);
-    CHECK(put_alerts(&rig, quoted) == OK);
-    log_limit_format(rig.log, 6);
-    CHECK(put_alerts(&rig, failing) == OK);
+    CHECK(put_alerts(&rig, "[]") == OK);
+    CHECK(engine_set_alert_member(rig.engine, QUEUE, "of_a_new_module", span_str("[1]")) == OK);
+    CHECK(engine_change_alert_state(rig.engine, QUEUE, STATE) == OK);
+    CHECK(has_state(&rig, "{\"snoozed_until\":7,\"of_a_new_module\":[1]}"));
+    CHECK(engine_change_alert_state(rig.engine, QUEUE,
+                                    span_str("{\"snoozed_until\":null,\"absent\":null}")) == OK);
     rig_restart(&rig);
-    CHECK(engine_queue(rig.engine, QUEUE, &q) == OK && span_equal_str(q.texts->alerts, failing));
-    rig_end(&rig);
-}
-
-static void shared_json_incidents_and_external_endpoints_need_format_11(void) {
-    static const char shared[] =
-        "[{\"kind\":\"objective\",\"url\":\"https://a\",\"share_incidents\":true}]";
-    const struct policy policy = policy_default();
-    const struct policy_texts external = {
-        .extensions = span_str("{\"push\":{\"url\":\"https://a\",\"external\":true}}")};
-    struct rig rig;
-    rig_begin(&rig);
-    for (unsigned format = 10; format <= 11; format++) {
-        const enum err expected = format == 10 ? ERR_OLD_NODE : OK;
-        log_limit_format(rig.log, format);
-        CHECK(put_alerts(&rig, shared) == expected);
-        CHECK(engine_queue_put(rig.engine, rig.now, QUEUE, &policy, &external, &(struct act){0},
-                               &(bool){false}) == expected);
-    }
+    CHECK(has_state(&rig, "{\"of_a_new_module\":[1]}"));
+    CHECK(engine_set_alert_member(rig.engine, QUEUE, "of_a_new_module", (struct span){0}) == OK);
+    CHECK(has_state(&rig, ""));
     rig_end(&rig);
 }
 
 int main(void) {
     RUN(it_is_independent_of_a_backlog_change);
-    RUN(it_needs_format_4_and_outlasts_a_change_of_policy);
-    RUN(the_kinds_failing_and_waiting_need_format_6);
-    RUN(shared_json_incidents_and_external_endpoints_need_format_11);
+    RUN(it_outlasts_a_change_of_policy);
+    RUN(a_change_keeps_every_member_that_it_does_not_name);
     return check_done();
 }

@@ -28,9 +28,8 @@ static void put(int64_t ttl_ms) {
                            &(struct act){0}, &is_created) == OK);
 }
 
-static void begin_change(unsigned format) {
+static void begin_change(void) {
     rig_begin(&rig);
-    log_limit_format(rig.log, format);
     sent_at = rig.now;
     rig_enqueue(&rig, &(struct rig_death){.queue = "q"}, MESSAGES);
     struct backlog_update u = {0};
@@ -67,13 +66,13 @@ static void end_with_ttl(int64_t ttl_ms) {
 }
 
 static void resumes_after_a_restart(void) {
-    begin_change(3);
+    begin_change();
     rig_restart(&rig);
     end_with_ttl(TTL_MS);
 }
 
 static void resumes_after_a_full_disk(void) {
-    begin_change(3);
+    begin_change();
     log_limit(rig.log, 8 * RIG_SEGMENT_BYTES);
     rig_commit(&rig);
     while (log_room(rig.log) > RIG_SEGMENT_BYTES &&
@@ -89,7 +88,7 @@ static void resumes_after_a_full_disk(void) {
 
 static void a_second_change_reaches_every_message(void) {
     for (int64_t ttl_ms = 0; ttl_ms <= 2 * TTL_MS; ttl_ms += TTL_MS) {
-        begin_change(3);
+        begin_change();
         change(ttl_ms);
         end_with_ttl(ttl_ms);
     }
@@ -97,7 +96,7 @@ static void a_second_change_reaches_every_message(void) {
 
 static void a_new_policy_supersedes_it(void) {
     for (int64_t ttl_ms = TTL_MS; ttl_ms <= 2 * TTL_MS; ttl_ms += TTL_MS) {
-        begin_change(3);
+        begin_change();
         CHECK(step(TTL_MS, &(struct backlog_update){0}) ==
               OK); /* updates a third of the messages */
         put(ttl_ms);
@@ -105,13 +104,6 @@ static void a_new_policy_supersedes_it(void) {
         rig_restart(&rig);
         end_with_ttl(ttl_ms);
     }
-}
-
-static void with_older_nodes_it_must_be_repeated(void) {
-    begin_change(2);
-    CHECK(!queue()->backlog_change.is_pending);
-    change(TTL_MS);
-    end_with_ttl(TTL_MS);
 }
 
 /* The message's own limit equals its queue's. In format 11, it counts as inherited. */
@@ -143,7 +135,6 @@ int main(void) {
     RUN(resumes_after_a_full_disk);
     RUN(a_second_change_reaches_every_message);
     RUN(a_new_policy_supersedes_it);
-    RUN(with_older_nodes_it_must_be_repeated);
     RUN(a_message_keeps_its_own_limit);
     return check_done();
 }

@@ -12,7 +12,7 @@ static struct job_view job_after_a_tick(struct rig *rig, uint32_t number) {
     return job;
 }
 
-static void the_wait_needs_format_4_and_is_durable(void) {
+static void the_wait_is_durable(void) {
     const struct job_new job = {.kind = JOB_REDRIVE,
                                 .queue = span_str("q"),
                                 .stop_if_ppm = STOP_NEVER,
@@ -22,9 +22,6 @@ static void the_wait_needs_format_4_and_is_durable(void) {
     uint32_t number = 0;
     rig_begin(&rig);
     rig_die(&rig, &(struct rig_death){.queue = "q", .error = "boom", .version = "1"}, 3, ids);
-    log_limit_format(rig.log, 3);
-    CHECK(engine_job_start(rig.engine, rig.now, &job, &number) == ERR_OLD_NODE);
-    log_limit_format(rig.log, 4);
     CHECK(engine_job_start(rig.engine, rig.now, &job, &number) == OK);
     rig_restart(&rig);
     CHECK_EQ(job_after_a_tick(&rig, number).state, JOB_WAITING);
@@ -37,6 +34,6 @@ static void the_wait_needs_format_4_and_is_durable(void) {
 }
 
 int main(void) {
-    RUN(the_wait_needs_format_4_and_is_durable);
+    RUN(the_wait_is_durable);
     return check_done();
 }

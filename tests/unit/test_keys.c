@@ -2,6 +2,9 @@
 #define RIG_CHECKPOINTS 20
 #define RIG_SEGMENT_BYTES (256 * 1024)
 
+#include "engine/publish/topic_keys.h"
+#include "engine/store/append.h"
+#include "engine/store/key_hashes.h"
 #include "topology_rig.h"
 
 static uint64_t enqueue_with_key(struct rig *r, const char *queue) {
@@ -101,19 +104,29 @@ static void similar_keys_of_other_queues_and_topics_are_not_duplicates(void) {
     rig_end(&r);
 }
 
-static void keys_outlive_a_change_of_the_record_format(void) {
-    const struct publish targets[] = {{.queue = s("a")}, {.topic = s("a")}};
+/* Releases before 0.4 hashed keys differently. */
+static void a_key_with_the_first_hash_is_found(void) {
     struct rig r;
     topology_begin(&r);
     declare_queue_and_topic(&r, "a");
+    struct engine *e = r.engine;
+    const struct record_message m = {
+        .id = e->st.next_id,
+        .queue = queue_by_name(&e->st, s("a"))->number,
+        .created_at = r.now,
+        .image = {.state = STATE_PENDING, .max_retries = 1, .updated_at = r.now},
+        .idempotency_hash = legacy_key_hash(queue_by_name(&e->st, s("a"))->number, s("old")),
+        .idempotency_until = r.now + 1000};
+    log_frame_begin(e->log, message_bytes(&m) + topic_key_bytes());
+    append_message(e, &m);
+    append_key(e, &(struct record_topic_key){
+                      legacy_key_hash(exchange_by_name(&e->st, s("a"))->number, s("old")), m.id,
+                      r.now + 1000});
+    log_frame_end(e->log);
+    const struct publish targets[] = {{.queue = s("a")}, {.topic = s("a")}};
     for (size_t i = 0; i < 2; i++) {
-        log_limit_format(r.log, 3);
-        CHECK(!is_duplicate(&r, targets[i], "old"));
-        log_limit_format(r.log, 4);
         CHECK(is_duplicate(&r, targets[i], "old"));
         CHECK(!is_duplicate(&r, targets[i], "new"));
-        log_limit_format(r.log, 3);
-        CHECK(is_duplicate(&r, targets[i], "new"));
     }
     rig_end(&r);
 }
@@ -122,6 +135,6 @@ int main(void) {
     RUN(gone_with_the_queue_it_went_to);
     RUN(outlives_a_queue_it_came_through);
     RUN(similar_keys_of_other_queues_and_topics_are_not_duplicates);
-    RUN(keys_outlive_a_change_of_the_record_format);
+    RUN(a_key_with_the_first_hash_is_found);
     return check_done();
 }

@@ -230,14 +230,6 @@ static void messages_match_receipts_after_power_loss(void) {
     }
 }
 
-static void an_old_node_prevents_an_outbox(void) {
-    begin();
-    log_limit_format(rig.log, 8);
-    const struct source_put put = {.name = NAME, .definition = span_str("{\"outbox\":\"t\"}")};
-    CHECK(engine_source_put(rig.engine, rig.now, &put, &act) == ERR_OLD_NODE);
-    rig_end(&rig);
-}
-
 int main(void) {
     RUN(a_uuid_survives_its_text);
     RUN(the_latest_receipts_survive_restarts_and_the_oldest_are_replaced);
@@ -249,6 +241,5 @@ int main(void) {
     RUN(the_largest_rows_fit_the_smallest_segment);
     RUN(a_letter_remains_a_row_after_a_start_from_a_checkpoint);
     RUN(messages_match_receipts_after_power_loss);
-    RUN(an_old_node_prevents_an_outbox);
     return check_done();
 }

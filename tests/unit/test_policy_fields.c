@@ -91,7 +91,6 @@ static void each_setting_has_help_and_a_way_to_be_inherited(void) {
         const bool is_covered = row.parent != NULL && row.parent->help != NULL;
         CHECK(f->members != NULL || (f->help != NULL) != is_covered);
         CHECK((f->help != NULL) == (f->section != 0));
-        CHECK(f->format == 0 || is_extension);
         CHECK(!f->is_inherited || (is_extension ? f->effective.size > 0 : f->bit != 0));
         CHECK(f->effective.size == 0 ||
               (is_extension && (is_numeric(f) || f->type == POLICY_BOOL)));
@@ -148,25 +147,6 @@ static void the_queue_comes_before_the_server_and_that_before_the_built_in_value
         json_free(own);
         json_free(server);
     }
-}
-
-static void a_policy_needs_the_format_of_its_newest_member(void) {
-    static const struct {
-        const char *stored;
-        unsigned format;
-    } cases[] = {
-        {"{\"mask\":[],\"protect\":true,\"max_attempt_seconds\":5}", 3},
-        {"{\"outage_share\":0.5}", 7},
-        {"{\"outage_seconds\":60}", 7},
-        {"{\"error_mapping\":{},\"outage_seconds\":60}", 8},
-        {"{\"schedules\":[]}", 8},
-        {"{\"objectives\":{}}", 8},
-        {"{\"objectives\":{\"finish_seconds\":5,\"dead_share\":0}}", 8},
-        {"{\"objectives\":{\"success_seconds\":\"off\"},\"schedules\":[]}", 9},
-        {"{\"objectives\":{\"dead_per_hour\":1}}", 9},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        CHECK_EQ(policy_extensions_format(span_str(cases[i].stored)), cases[i].format);
 }
 
 /* -- openapi.json ---------------------------------------------------------------------------- */
@@ -254,7 +234,6 @@ int main(void) {
     RUN(rows_are_complete_and_cover_every_member);
     RUN(each_setting_has_help_and_a_way_to_be_inherited);
     RUN(the_queue_comes_before_the_server_and_that_before_the_built_in_value);
-    RUN(a_policy_needs_the_format_of_its_newest_member);
     RUN(openapi_agrees);
     return check_done();
 }

@@ -78,44 +78,6 @@ static void batch_beyond_one_frame_stores_nothing(void) {
     rig_end(&r);
 }
 
-static void older_nodes_get_no_new_records(void) {
-    struct rig r;
-    begin(&r);
-    log_limit_format(r.log, 2);
-    CHECK(send_keyed(&r, "k") == ERR_OLD_NODE);
-    CHECK(engine_exchange_declare(r.engine, r.now,
-                                  &(struct exchange_new){.name = s("d"), .is_delayed = true}) ==
-          ERR_OLD_NODE);
-    CHECK(send_keyed(&r, NULL) == OK && results[0].queues == 2);
-    CHECK(message(&r, "b", hold(&r, "b")).publish_id == 0);
-    rig_end(&r);
-}
-
-static void new_metadata_waits_for_all_nodes(void) {
-    struct rig r;
-    struct buf envelope;
-    begin(&r);
-    buf_init(&envelope, SIZE_MAX);
-    metadata_pack(&(struct metadata){.properties[STANDARD_MESSAGE_ID] = s("m")}, 0, &envelope);
-    const struct job_new job = {.kind = JOB_REDRIVE, .queue = s("a"), .filter = s("message_id:m")};
-    const struct letter_new letter = {.id = 99, .key = s("\xff"), .max_retries = 1};
-    for (unsigned format = 2; format <= 3; format++) {
-        enum err expected = format == 2 ? ERR_OLD_NODE : OK;
-        enum imported imported;
-        uint32_t number;
-        log_limit_format(r.log, format);
-        CHECK(send_batch(&r, "t", &(struct message_new){.key = s("text")}, 1) == OK);
-        CHECK(send_batch(&r, "t", &(struct message_new){.key = letter.key}, 1) == expected);
-        CHECK(send_batch(&r, "t", &(struct message_new){.envelope = buf_span(&envelope)}, 1) ==
-              expected);
-        CHECK(engine_job_start(r.engine, r.now, &job, &number) == expected);
-        CHECK(engine_import(r.engine, r.now, s("a"), &letter, 1, true, &job.act, &imported) ==
-              expected);
-    }
-    buf_release(&envelope);
-    rig_end(&r);
-}
-
 static void fan_out_in_steps_keeps_id_and_delay(void) {
     struct rig r;
     char name[16];
@@ -148,8 +110,6 @@ static void fan_out_in_steps_keeps_id_and_delay(void) {
 int main(void) {
     RUN(key_survives_compaction_until_it_expires);
     RUN(batch_beyond_one_frame_stores_nothing);
-    RUN(older_nodes_get_no_new_records);
-    RUN(new_metadata_waits_for_all_nodes);
     RUN(fan_out_in_steps_keeps_id_and_delay);
     return check_done();
 }

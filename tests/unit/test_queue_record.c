@@ -1,4 +1,5 @@
 /* What release 0.5 added to a queue's record is stored in a form that 0.4 accepts, and is read in both forms. */
+#include "engine/alert_state.h"
 #include "engine_rig.h"
 
 #include "engine/state/retention_start.h"
@@ -25,7 +26,7 @@ static void the_retention_start_and_the_alert_state_keep_each_other(void) {
     struct rig rig;
     rig_begin(&rig);
     set_retention(&rig, 1000);
-    CHECK(engine_queue_set_alert_state(rig.engine, QUEUE, span_str(SNOOZE)) == OK);
+    CHECK(engine_change_alert_state(rig.engine, QUEUE, span_str(SNOOZE)) == OK);
     set_retention(&rig, 2000);
     rig_restart(&rig);
     CHECK(span_equal_str(view_of(&rig).alert_state,
@@ -33,7 +34,7 @@ static void the_retention_start_and_the_alert_state_keep_each_other(void) {
     set_retention(&rig, 0);
     CHECK(span_equal_str(view_of(&rig).alert_state, SNOOZE));
     set_retention(&rig, 1000);
-    CHECK(engine_queue_set_alert_state(rig.engine, QUEUE, (struct span){0}) == OK);
+    CHECK(engine_set_alert_member(rig.engine, QUEUE, "snoozed_until", (struct span){0}) == OK);
     CHECK(span_equal_str(view_of(&rig).alert_state, RETENTION_COVERS_ALL_JSON));
     set_retention(&rig, 0);
     CHECK_EQ(view_of(&rig).alert_state.n, 0);

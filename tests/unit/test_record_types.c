@@ -114,7 +114,7 @@ static void every_type_has_a_complete_row_and_a_sample(void) {
         CHECK_EQ(k != NULL, is_type(type));
         if (!k)
             continue;
-        CHECK(k->format > 0 && k->apply && !k->fields != !k->decode);
+        CHECK(k->apply && !k->fields != !k->decode);
         CHECK_EQ(k->live_position != NULL, k->role != RECORD_ROLE_CHANGE);
         /* Compaction lists messages and key states itself. */
         CHECK_EQ(k->images != NULL, k->role != RECORD_ROLE_CHANGE && type != RECORD_MESSAGE &&

@@ -223,17 +223,6 @@ static void a_pause_holds_unsent_letters_and_a_cancellation_withdraws_them(void)
     end();
 }
 
-static void an_older_node_gets_a_refusal_as_a_death(void) {
-    begin();
-    store(letter("orders", "a"), 1);
-    log_limit_format(rig.log, 3);
-    rig_replay(&rig, "shop", 1);
-    struct send_round round = take_round();
-    finish(&round, ROUND_REFUSED);
-    CHECK(has_status(1, "dead") && span_equal_str(view(1).error_class, "RedriveRefused"));
-    end();
-}
-
 static void only_a_return_is_sent_while_the_source_is_paused(void) {
     begin();
     store(letter("orders", "a"), 2);
@@ -483,7 +472,6 @@ int main(void) {
     RUN(letters_of_one_record_are_sent_once_for_each_redrive);
     RUN(a_refusal_keeps_the_cause_and_costs_no_redrive);
     RUN(a_pause_holds_unsent_letters_and_a_cancellation_withdraws_them);
-    RUN(an_older_node_gets_a_refusal_as_a_death);
     RUN(only_a_return_is_sent_while_the_source_is_paused);
     RUN(stop_if_holds_the_letters_that_wait_in_a_lane);
     RUN(a_job_that_began_before_its_source_was_added_strands_no_letter);

@@ -291,29 +291,6 @@ static void the_end_of_a_seek_wakes_the_holders_of_locks(void) {
     rig_end(&r);
 }
 
-static void an_amendment_waits_for_old_nodes(void) {
-    struct rig r;
-    rig_begin(&r);
-    create(&r, "q", false);
-    (void)enqueue(&r, "", -1, -1);
-    log_limit_format(r.log, 2);
-    struct buf packed = {.max = SIZE_MAX};
-    envelope_pack(&packed, &(struct envelope){.native = s("sections")});
-    const struct amendment amendment = {.envelope = buf_span(&packed)};
-    const struct queue_settle release = {
-        .queue = s("q"),
-        .item = {.action = SETTLE_RELEASE, .id = claim_one(&r, NULL), .amendment = &amendment}};
-    enum err result;
-    CHECK(engine_settle(r.engine, r.now, s("q"), &release.item, 1, &result) == OK);
-    CHECK(result == ERR_OLD_NODE);
-    const struct transaction t = {.settles = &release, .settle_count = 1};
-    CHECK(engine_commit(r.engine, r.now, &t) == ERR_OLD_NODE);
-    log_limit_format(r.log, 3);
-    CHECK(engine_commit(r.engine, r.now, &t) == OK);
-    buf_release(&packed);
-    rig_end(&r);
-}
-
 int main(void) {
     RUN(names_are_found_without_case);
     RUN(settings_beyond_the_policy_are_kept);
@@ -322,6 +299,5 @@ int main(void) {
     RUN(a_locked_key_belongs_to_its_holder);
     RUN(a_transaction_is_one_frame_or_refused);
     RUN(the_end_of_a_seek_wakes_the_holders_of_locks);
-    RUN(an_amendment_waits_for_old_nodes);
     return check_done();
 }

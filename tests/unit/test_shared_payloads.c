@@ -142,20 +142,11 @@ static void succeeded_copies_are_evicted_before_their_payload_is_copied(void) {
     rig_end(&r);
 }
 
-static void older_nodes_get_copies(void) {
-    struct rig r;
-    begin(&r, 2, NULL);
-    log_limit_format(r.log, 2);
-    CHECK(fan_out(&r, false) > 2 * PAYLOAD_BYTES);
-    rig_end(&r);
-}
-
 int main(void) {
     RUN(stored_once_until_the_last_copy_is_gone);
     RUN(a_move_keeps_the_reference);
     RUN(a_dead_letter_exchange_shares_the_payload);
     RUN(an_edit_changes_only_its_copy);
     RUN(succeeded_copies_are_evicted_before_their_payload_is_copied);
-    RUN(older_nodes_get_copies);
     return check_done();
 }

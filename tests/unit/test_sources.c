@@ -421,14 +421,6 @@ static void positions_match_messages_after_power_loss_between_frames(void) {
     CHECK(partial > 0);
 }
 
-static void an_old_node_prevents_sources(void) {
-    rig_begin(&rig);
-    log_limit_format(rig.log, 2);
-    const struct source_put put = {.name = NAME, .definition = span_str("{}")};
-    CHECK(engine_source_put(rig.engine, rig.now, &put, &act) == ERR_OLD_NODE);
-    rig_end(&rig);
-}
-
 static struct message_view claim_next(void) {
     uint64_t id = 0;
     size_t n;
@@ -489,7 +481,6 @@ int main(void) {
     RUN(only_the_first_matching_return_is_the_same_letter);
     RUN(positions_match_messages_after_power_loss_and_compaction);
     RUN(positions_match_messages_after_power_loss_between_frames);
-    RUN(an_old_node_prevents_sources);
     RUN(a_seek_keeps_the_headers_and_origin_of_a_consumed_message);
     return check_done();
 }

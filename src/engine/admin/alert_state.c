@@ -1,11 +1,9 @@
 #include "engine/alert_state.h"
 #include "base/clock.h"
+#include "base/json_edit.h"
 #include "base/json_member.h"
 #include "engine/queues.h"
-#include "engine/state/declared_members.h"
 #include "engine/state/queue_json.h"
-#include "engine/state/retention_start.h"
-#include "engine/state/schedule_pauses.h"
 #include "engine/store/append.h"
 #include "engine/store/audit.h"
 #include "engine/store/context.h"
@@ -30,67 +28,50 @@ enum err engine_create_alert_queue(struct engine *e, int64_t now, struct span qu
     return OK;
 }
 
-/* Copies the members that have one of these names, or else all others. */
-static void copy_members(const struct json *from, const char *const *names, bool are_included,
-                         struct json_writer *w) {
-    for (size_t i = 0; i < json_count(from); i++) {
-        if (span_is_one_of(json_name_at(from, i), names) == are_included) {
-            member_put_name(w, json_name_at(from, i));
-            json_put_value(w, json_member_at(from, i));
-        }
-    }
+static void copy_member(const struct json *from, size_t index, struct json_writer *w) {
+    member_put_name(w, json_name_at(from, index));
+    json_put_value(w, json_member_at(from, index));
 }
 
-static enum err write_if_changed(struct engine *e, const struct queue *q,
-                                 const struct record_queue *r) {
-    if (span_equal(q->alert_state, r->alert_state))
-        return OK;
-    const enum err err = check_alert_state(e, r);
-    if (err == OK)
-        emit_queue(e, r);
+enum err engine_change_alert_state(struct engine *e, struct span queue, struct span changes) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    struct json *changed = json_parse_stored(changes), *stored = json_parse_stored(q->alert_state);
+    struct buf storage = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &storage);
+    json_begin(&w, '{');
+    for (size_t i = 0; i < json_count(changed); i++)
+        if (!json_is(json_member_at(changed, i), JSON_NULL))
+            copy_member(changed, i, &w);
+    for (size_t i = 0; i < json_count(stored); i++)
+        if (json_find(changed, json_name_at(stored, i), 0) == json_count(changed))
+            copy_member(stored, i, &w);
+    json_free(changed);
+    json_free(stored);
+
+    struct record_queue r = queue_image(q);
+    queue_json_finish(&r, &w, &storage);
+    const bool is_changed = !span_equal(q->alert_state, r.alert_state);
+    const enum err err = is_changed ? check_alert_state(e, &r) : OK;
+    if (is_changed && err == OK)
+        emit_queue(e, &r);
+    buf_release(&storage);
     return err;
 }
 
 enum err engine_set_alert_member(struct engine *e, struct span queue, const char *name,
                                  struct span value) {
-    const struct queue *q = queue_by_name(&e->st, queue);
-    if (!q)
-        return ERR_NO_QUEUE;
-    struct record_queue r = queue_image(q);
-    struct buf storage = {.max = SIZE_MAX};
+    struct buf changes = {.max = SIZE_MAX};
     struct json_writer w;
-    queue_json_begin_without(&r, name, &w, &storage);
-    if (value.n > 0) {
-        json_name(&w, name);
-        json_put_raw(&w, value);
-    }
-    queue_json_finish(&r, &w, &storage);
-    const enum err err = write_if_changed(e, q, &r);
-    buf_release(&storage);
-    return err;
-}
-
-enum err engine_queue_set_alert_state(struct engine *e, struct span queue, struct span state) {
-    static const char *const of_others[] = {
-        RETENTION_START_MEMBER,  RETENTION_CUT_MEMBER,    OBJECTIVE_STATE_MEMBER,
-        SERVER_INCIDENTS_MEMBER, SCHEDULE_PAUSES_MEMBER,  DECLARED_MEMBERS_MEMBER,
-        UNSEEN_FAILURES_MEMBER,  ENDPOINT_HISTORY_MEMBER, NULL};
-    const struct queue *q = queue_by_name(&e->st, queue);
-    if (!q)
-        return ERR_NO_QUEUE;
-    struct record_queue r = queue_image(q);
-    struct buf storage = {.max = SIZE_MAX};
-    struct json_writer w;
-    struct json *own = json_parse_stored(state), *before = json_parse_stored(r.alert_state);
-    json_writer_init(&w, &storage);
+    json_writer_init(&w, &changes);
     json_begin(&w, '{');
-    copy_members(own, of_others, false, &w);
-    copy_members(before, of_others, true, &w);
-    queue_json_finish(&r, &w, &storage);
-    const enum err err = write_if_changed(e, q, &r);
-    json_free(own);
-    json_free(before);
-    buf_release(&storage);
+    json_name(&w, name);
+    json_put_raw(&w, value.n > 0 ? value : span_str("null"));
+    json_end(&w, '}');
+    const enum err err = engine_change_alert_state(e, queue, buf_span(&changes));
+    buf_release(&changes);
     return err;
 }
 

@@ -151,7 +151,7 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
                  policy->max_retries == q->effective.base.max_retries;
     if (u->is_done)
         return OK;
-    if (!c->is_pending && queue_undead(q) > 0 && log_allows_format(e->log, 3)) {
+    if (!c->is_pending && queue_undead(q) > 0) {
         struct record_queue r = queue_image(q);
         r.backlog_change = (struct backlog_change){
             .is_pending = true, .max_retries = policy->max_retries, .ttl_ms = policy->ttl_ms};

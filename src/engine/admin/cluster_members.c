@@ -1,10 +1,8 @@
-/* The list is a source entry, because earlier releases keep an unknown entry through compaction, but would refuse a new record type. */
+/* The list is stored as a source entry. */
 #include "engine/cluster_members.h"
 
 #include "engine/store/audit.h"
 #include "engine/store/source_records.h"
-
-#define MEMBERS_FORMAT 4 /* the record format of the entry's kind */
 
 static struct record_source members_entry(struct span list) {
     return (struct record_source){
@@ -20,8 +18,7 @@ struct span engine_members(const struct engine *e) {
 static enum err write_members(struct engine *e, enum log_use use, struct span list,
                               const struct audit_entry *entry) {
     const struct record_source r = members_entry(list);
-    return log_allows_format(e->log, MEMBERS_FORMAT) ? emit_source_records(e, use, &r, 1, entry)
-                                                     : ERR_OLD_NODE;
+    return emit_source_records(e, use, &r, 1, entry);
 }
 
 enum err engine_set_members(struct engine *e, struct span list) {

@@ -56,7 +56,7 @@ static void review_objectives(struct engine *e, struct queue *q, int64_t now,
     state->late_since = facts.late_since;
     if (death_limit_is_share(facts.limit))
         excess_advance(&state->excess, facts.limit.allowed, q->retrying, now);
-    else /* for release 0.8, and for a change to a share */
+    else /* for a change to a share */
         state->excess = facts.excess;
     store_objective_state(e, q, budget);
 }

@@ -204,7 +204,7 @@ static struct record_message message_of(const struct engine *e, const struct que
                                         const struct group_choice *choice) {
     struct record_message m = {
         .id = id,
-        .publish_id = log_allows_format(e->log, 3) ? l->publish_id : 0,
+        .publish_id = l->publish_id,
         .origin_id = id == l->id ? l->origin_id : first_id(l),
         .queue = q->number,
         .how = MESSAGE_IMPORTED,
@@ -355,8 +355,7 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
  * time to live and max_retries are those of the source. */
 static void restore_death(struct engine *e, int64_t now, const struct queue *q,
                           const struct letter_new *l, struct record_message *m) {
-    const struct queue *source =
-        log_allows_format(e->log, SOURCE_FORMAT) ? queue_by_name(&e->st, l->source) : NULL;
+    const struct queue *source = queue_by_name(&e->st, l->source);
     struct group_choice choice;
     append_cause(e, now, q, source, l, &choice);
     make_letter(e, l, &choice, ON_ADOPT, &m->image);
@@ -465,9 +464,6 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
     for (size_t i = 0; i < n; i++) {
         assert(items[i].id > 0 && items[i].id <= LIMIT_IMPORT_ID);
         assert(items[i].attempt_count <= LIMIT_IMPORT_ATTEMPTS);
-        if (!log_allows_format(e->log, 3) &&
-            (items[i].provenance.n > 0 || metadata_needs_format_3(items[i].envelope, items[i].key)))
-            return ERR_OLD_NODE;
         ret_results[i] =
             items[i].may_be_renumbered ? look_everywhere(e, q, items, i) : look(e, q, items, i);
         count += lands(ret_results[i]);

@@ -107,26 +107,8 @@ struct update {
 
 static enum err check_config(const struct engine *e, const struct queue *q, struct span name,
                              const struct queue_config *config) {
-    const struct policy_texts *texts = config->texts;
-    assert(!config->policy || texts);
+    assert(!config->policy || config->texts);
     assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
-    if (texts && texts->extensions.n > 0 &&
-        !log_allows_format(e->log, policy_extensions_format(texts->extensions)))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 3) && alerts_need_format_3(texts->alerts))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 4) && alerts_need_format_4(texts->alerts))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 5) && alerts_need_format_5(texts->alerts))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 6) && alerts_need_format_6(texts->alerts))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 7) && alerts_need_format_7(texts->alerts))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 9) && alerts_need_format_9(texts->alerts))
-        return ERR_OLD_NODE;
-    if (texts && !log_allows_format(e->log, 11) && alerts_need_format_11(texts->alerts))
-        return ERR_OLD_NODE;
     const enum err err = q ? OK : check_new_queue(e, name);
     if (err != OK)
         return err;
@@ -148,9 +130,9 @@ static enum err plan_policy(struct engine *e, const struct queue_config *config,
             return ERR_TOO_LARGE;
     }
     if (config->sets_retention || policy->keep_dead_ms != q->effective.base.keep_dead_ms)
-        retention_start_set(
-            r, retention_covers_all(e, policy) ? RETENTION_COVERS_ALL : (struct letter_place){0},
-            &u->alert_state);
+        retention_start_set(r,
+                            policy->keep_dead_ms ? RETENTION_COVERS_ALL : (struct letter_place){0},
+                            &u->alert_state);
     u->changes_policy = !policy_equal(policy, &q->effective.base) ||
                         policy->inherited != q->effective.base.inherited ||
                         !policy_texts_equal(&r->texts, queue_declared_texts(q));
@@ -190,8 +172,7 @@ static bool has_letters(const struct engine_state *st, const struct queue *q) {
 
 static void plan_removals(struct engine *e, int64_t now, const struct queue_config *config,
                           struct update *u) {
-    if (log_allows_format(e->log, 4) && policy_shortens_retention(u->queue, &u->image) &&
-        has_letters(&e->st, u->queue))
+    if (policy_shortens_retention(u->queue, &u->image) && has_letters(&e->st, u->queue))
         retention_cut_set(&u->image, (struct retention_cut){now, e->st.next_id}, &u->retention_cut);
     struct record_queue after = u->image;
     if (config->declaration)
@@ -250,8 +231,7 @@ static enum err plan_update(struct engine *e, int64_t now, struct span name,
         return err;
     if (config->policy && (err = plan_pauses(u)) != OK)
         return err;
-    if (log_allows_format(e->log, 4))
-        declared_members_set(&u->image, &u->with_declared);
+    declared_members_set(&u->image, &u->with_declared);
     if (q && u->audit_result)
         plan_removals(e, now, config, u);
     u->change = !q || q->deleted_at ? QUEUE_CREATED
@@ -375,8 +355,8 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
 
 /* -- deleted by clients (publish/vacate.h) ----------------------------------------------------- */
 
-static struct record_queue image_of_deleted(const struct engine *e, const struct queue *q,
-                                            int64_t now, struct buf *storage) {
+static struct record_queue image_of_deleted(const struct queue *q, int64_t now,
+                                            struct buf *storage) {
     struct record_queue r = queue_image(q);
     if (queue_kept(q) == 0) {
         r.dropping = true;
@@ -389,7 +369,7 @@ static struct record_queue image_of_deleted(const struct engine *e, const struct
         r.texts.extensions = span_of(storage->p, storage->n > strlen("{}") ? storage->n : 0);
     }
     r.extras = (struct span){0};
-    r.amqp = queue_undeclared(q, log_allows_format(e->log, LIFECYCLE_FORMAT));
+    r.amqp = queue_undeclared(q);
     r.paused_at = 0;
     r.paused_by = r.pause_reason = (struct span){0};
     r.breaker = BREAKER_CLOSED;
@@ -401,7 +381,7 @@ enum err emit_deleted(struct engine *e, const struct queue *q, int64_t now,
                       const struct audit_entry *entry) {
     struct buf storage;
     buf_init(&storage, SIZE_MAX);
-    const struct record_queue r = image_of_deleted(e, q, now, &storage);
+    const struct record_queue r = image_of_deleted(q, now, &storage);
     enum err err = emit_dropping(e, &r, entry);
     buf_release(&storage);
     return err;

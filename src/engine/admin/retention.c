@@ -174,7 +174,7 @@ uint32_t retention_step(struct engine *e, struct queue *q, int64_t now, uint32_t
 /* -- upgrades ---------------------------------------------------------------------------------- */
 
 void retention_record_starts(struct engine *e, int64_t now) {
-    if (e->has_retention_starts || !log_allows_format(e->log, LIFECYCLE_FORMAT))
+    if (e->has_retention_starts)
         return;
     for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer) {
         const struct queue *q = queue_at(&e->st, i);

@@ -7,7 +7,7 @@
 /* Adds the letters of `g` to the `soonest_expiry` and `oldest_retained_at` of `q`. */
 void retention_view(const struct engine_state *st, const struct queue *q, const struct group *g,
                     struct letter_summary *v);
-/* Gives `retention_start` to the queues of an earlier release, as soon as the log can store it. */
+/* Gives `retention_start` to the queues of an earlier release. */
 void retention_record_starts(struct engine *e, int64_t now);
 /* Examines up to `max` letters, discards the expired ones, and returns the number examined. */
 uint32_t retention_step(struct engine *e, struct queue *q, int64_t now, uint32_t max);

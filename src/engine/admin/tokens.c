@@ -59,10 +59,6 @@ static void describe_grant(const struct token *t, struct buf *out) {
 
 enum err engine_token_create(struct engine *e, int64_t now, const struct token *token,
                              const struct act *act) {
-    if (!record_type_is_allowed(e,
-                                token->roles & 1U << ROLE_REPORT ? RECORD_REPORT : RECORD_TOKEN) ||
-        (token->roles & 1U << ROLE_TRACK && !log_allows_format(e->log, UID_FORMAT)))
-        return ERR_OLD_NODE;
     if (engine_token_named(e, token->name) || engine_token(e, token->id))
         return ERR_IN_USE;
     if (e->st.tokens.count >= LIMIT_TOKENS)
@@ -87,8 +83,6 @@ enum err engine_token_revoke(struct engine *e, int64_t now, const struct token *
 }
 
 enum err engine_session_end(struct engine *e, int64_t now, uint64_t id, int64_t expires_at) {
-    if (!record_type_is_allowed(e, RECORD_TOKEN))
-        return ERR_OLD_NODE;
     const struct token_table *ended = &e->st.ended_sessions;
     for (size_t i = ended->count; i-- > 0;) {
         const struct token *old = &ended->items[i].token;

@@ -155,8 +155,6 @@ enum err key_state_check(const struct engine *e, struct span queue, struct span 
     if (key.n > LIMIT_KEY || state->n > KEY_STATE_BYTES_MAX ||
         LOG_STATE_ROOM + state->n > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
-    if (!record_type_is_allowed(e, RECORD_KEY_STATE))
-        return ERR_OLD_NODE;
     return !find_state(q, key) && !e->is_committing && engine_memory_is_full(e) ? ERR_MEMORY_FULL
                                                                                 : OK;
 }

@@ -137,7 +137,7 @@ static void extend(struct engine *e, struct slot *s, int64_t now, const struct s
     if (deadline != TIME_NEVER)
         e->run = 0; /* a run has one lease for all its messages */
     attempt_note_extension(e, s, now);
-    if (!item->is_stopping && slot_has_no_story(&e->st, s) && log_allows_format(e->log, 3)) {
+    if (!item->is_stopping && slot_has_no_story(&e->st, s)) {
         emit_run(e, s->id,
                  &(struct record_run){
                      .queue = q->number, .event = EVENT_NONE, .at = now, .until = until});
@@ -185,11 +185,6 @@ static bool amends(const struct settle *item) {
     return item->amendment && item->action != SETTLE_SUCCEED && item->action != SETTLE_EXTEND;
 }
 
-static bool needs_format_3(const struct settle *item) {
-    return item->action == SETTLE_DEFER ||
-           (amends(item) && metadata_needs_format_3(item->amendment->envelope, (struct span){0}));
-}
-
 static enum err check_lease(const struct engine *e, const struct slot *s,
                             const struct settle *item) {
     if (s->state == STATE_PROCESSING) {
@@ -200,7 +195,7 @@ static enum err check_lease(const struct engine *e, const struct slot *s,
     } else if (item->action == SETTLE_REJECT) {
         return ERR_REFUSED;
     }
-    return needs_format_3(item) && !log_allows_format(e->log, 3) ? ERR_OLD_NODE : OK;
+    return OK;
 }
 
 enum err settle_check(struct engine *e, const struct queue *q, const struct settle *item) {

@@ -55,10 +55,9 @@ struct predecessor predecessor_of(const struct engine *e, enum successor_kind ki
     if (!INHERITANCE[kind].job || l->job_part != JOB_PART_OPEN ||
         !(l->dead_seq ? continues_redrive(&p) : image_phase(&p.image) == PHASE_RESENT))
         return p;
-    /* While a node cannot read fan-outs, the job follows only the first message. */
-    if (count > 1 && !l->fan_out && log_allows_format(e->log, LIFECYCLE_FORMAT))
+    if (count > 1 && !l->fan_out)
         l->fan_out = (uint32_t)(e->st.next_id % UINT32_MAX) + 1;
-    p.job_heirs = (l->fan_out ? count : 1) - (kind == SUCCESSOR_FAN_OUT);
+    p.job_heirs = count - (kind == SUCCESSOR_FAN_OUT);
     return p;
 }
 
@@ -68,8 +67,7 @@ void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_fai
     if (has_failed)
         p->job_heirs = 0;
     slot_at(&e->st, slot_find(&e->st, s->id))->has_successor = p->kind != SUCCESSOR_REPEAT;
-    if (slot_job_part(e, s) != JOB_PART_OPEN || !continues_redrive(p) ||
-        (has_failed && !log_allows_format(e->log, LIFECYCLE_FORMAT)))
+    if (slot_job_part(e, s) != JOB_PART_OPEN || !continues_redrive(p))
         return;
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
     message_transition(e, &r, has_failed ? ON_DEAD_SUCCESSOR : ON_SUCCESSOR);
@@ -108,7 +106,7 @@ static void derive_origin(const struct engine *e, const struct predecessor *p,
                                   ? p->record->origin
                                   : queue_name(queue_by_number(&e->st, p->record->queue));
     m->origin = queue_name(queue_at(&e->st, p->slot->queue));
-    if (m->first_origin.n == 0 && !span_equal(first, m->origin) && log_allows_format(e->log, 3))
+    if (m->first_origin.n == 0 && !span_equal(first, m->origin))
         m->first_origin = first;
 }
 
@@ -151,7 +149,7 @@ static void derive_source(struct engine *e, const struct predecessor *p, const s
                                       .max_retries = p->image.max_retries,
                                       .has_own_max_retries = p->image.has_own_max_retries,
                                       .priority = p->image.priority};
-    if (message_is_delayed(e, to, m) && log_allows_format(e->log, LIFECYCLE_FORMAT)) {
+    if (message_is_delayed(e, to, m)) {
         (void)need_letter(&m->image);
         m->origin = queue_name(from);
     } else {
@@ -160,10 +158,9 @@ static void derive_source(struct engine *e, const struct predecessor *p, const s
 }
 
 /* A redrive of any copy of a dead letter has the original's webhook-id, which depends on this id and the creation time. */
-static void derive_failed_id(const struct engine *e, const struct record_message *from,
-                             struct record_message *to) {
+static void derive_failed_id(const struct record_message *from, struct record_message *to) {
     const uint64_t first_id = from->origin_id ? from->origin_id : from->id;
-    if (from->source.queue && to->created_at == from->created_at && log_allows_format(e->log, 4))
+    if (from->source.queue && to->created_at == from->created_at)
         to->failed_id = from->failed_id ? from->failed_id : first_id;
 }
 
@@ -238,7 +235,7 @@ void message_derive_letter(const struct engine *e, const struct predecessor *p, 
         copy_origin(p->record, m);
     m->source = p->record->source;
     m->uid.home = m->queue; /* as for a fan-out */
-    derive_failed_id(e, p->record, m);
+    derive_failed_id(p->record, m);
     m->image.reason = dead->reason;
     m->image.first_failed_at = dead->first_failed_at;
     m->image.deliveries = is_fan_out ? dead->deliveries : dead->letter.deliveries_before;

@@ -156,8 +156,7 @@ struct late_failure late_failure_attribute(struct engine *e, const struct slot *
     struct acked_letters *x = e->acked_letters;
     const int64_t now = death->image.updated_at;
     forget_if_idle(x, now);
-    if (x->count == 0 || slot_phase(&e->st, s) != PHASE_LIVE || !is_readable(s) ||
-        !log_allows_format(e->log, LIFECYCLE_FORMAT))
+    if (x->count == 0 || slot_phase(&e->st, s) != PHASE_LIVE || !is_readable(s))
         return (struct late_failure){0};
     int64_t created_at;
     const uint64_t content = read_content(e, s, &created_at);

@@ -226,11 +226,9 @@ bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *s
     return true;
 }
 
-size_t mask_links(const struct engine *e, const struct queue *q,
-                  const struct record_queue *tombstone, struct record_topic_key *ret) {
+size_t mask_links(const struct queue *q, const struct record_queue *tombstone,
+                  struct record_topic_key *ret) {
     uint64_t name_id = legacy_key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
-    if (!log_allows_format(e->log, SOURCE_FORMAT))
-        return 0;
     ret[0] = (struct record_topic_key){link_key("heir", name_id), tombstone->queue, LINK_UNTIL};
     ret[1] = (struct record_topic_key){link_key("name", q->number), name_id, LINK_UNTIL};
     return 2;

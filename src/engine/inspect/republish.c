@@ -10,7 +10,6 @@
 
 #include <stdio.h>
 
-#define OWN_RETRY_FORMAT 7 /* older nodes do not expect a dead letter that is open in a job */
 /* A periodic job repeats for ever, so a redrive waits only for a few repeats in a row, and not for slow ones. */
 #define REPEATS_MAX 5
 #define REPEAT_WAIT_MAX_MS (15 * 60 * 1000)
@@ -60,7 +59,7 @@ struct job *republish_job_of(const struct engine *e, const struct slot *s) {
 
 bool republish_job_awaits_retry(const struct engine *e, const struct slot *s) {
     const struct job *j = s->is_resent ? republish_job_of(e, s) : NULL;
-    if (!j || slot_letter(&e->st, s)->is_in_fan_out || !log_allows_format(e->log, OWN_RETRY_FORMAT))
+    if (!j || slot_letter(&e->st, s)->is_in_fan_out)
         return false;
     /* A restart forgets the kind of the letters. A needless wait does less harm than a false death. */
     return j->sending.has_parked_letters ||

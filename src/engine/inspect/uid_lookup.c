@@ -41,7 +41,7 @@ enum err engine_uid_find(const struct engine *e, struct span queue, struct span 
         return ERR_NO_QUEUE;
     const uint64_t id = uid_newest(st, uid_address(q->number, uid_hash(uid)));
     if (id == 0)
-        return log_allows_format(e->log, UID_FORMAT) ? ERR_NO_MESSAGE : ERR_OLD_NODE;
+        return ERR_NO_MESSAGE;
     return read_match(st, q, id, ret) ? OK : ERR_NO_MESSAGE;
 }
 

@@ -73,8 +73,6 @@ enum err engine_adopt(struct engine *e, int64_t now, struct span queue, uint64_t
         return ERR_NO_QUEUE;
     if (!q->effective.is_error_queue)
         return ERR_WRONG_STATE;
-    if (!log_allows_format(e->log, SOURCE_FORMAT))
-        return ERR_OLD_NODE;
     const struct act who = act_cut(act);
     struct audit_entry entry =
         entry_about(q, now, AUDIT_QUEUE_CHANGED, 0, &who, "adopted messages as dead letters");

@@ -66,7 +66,7 @@ struct letter_room error_queue_room(const struct engine *e, int64_t now, const s
     const bool may_be_letter =
         q->effective.is_error_queue ||
         (may_be_resent && (may_return_to_lot(e, now, q, m) || error_queue_reports_failure(e, m)));
-    if (!may_be_letter || !log_allows_format(e->log, SOURCE_FORMAT))
+    if (!may_be_letter)
         return (struct letter_room){0};
     /* The message, its error and its cause are written for both queues. */
     size_t room = message_bytes + 2 * (LOG_DEATH_ROOM + ADDRESS_BYTES_MAX + report_bytes_max(m));

@@ -134,7 +134,7 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
     enum err err = ret->text ? OK : engine_commit(e, now, &t);
     buf_release(&key_memory);
     free(memory);
-    if (err == OK || err == ERR_DISK_FULL || err == ERR_OLD_NODE)
+    if (err == OK || err == ERR_DISK_FULL)
         return err;
     *ret = err == ERR_QUEUE_FULL  ? full
            : err == ERR_TOO_LARGE ? too_large

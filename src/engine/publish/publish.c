@@ -174,8 +174,7 @@ static struct copy address(const struct batch *b, uint32_t message, struct envel
     struct buf *packed = &b->engine->envelope;
     struct copy c = {.message = message, .envelope_at = packed->n};
     envelope_pack(packed, ret);
-    /* An older node would take a property list without headers for a message without headers. */
-    if (m->envelope.n == 0 && log_allows_format(b->engine->log, 3))
+    if (m->envelope.n == 0)
         metadata_add_property_list(&(struct metadata){0}, m->priority, packed);
     c.envelope_bytes = packed->n - c.envelope_at;
     c.bytes = copy_bytes(m, c.envelope_bytes);
@@ -259,11 +258,8 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     const struct publish *p = b->request;
     const struct message_new *m = &p->messages[message];
     const size_t planned = b->count, planned_bytes = b->bytes;
-    if (b->topic && m->idempotency_key.n > 0) {
-        if (!log_allows_format(e->log, 3))
-            return ERR_OLD_NODE;
+    if (b->topic && m->idempotency_key.n > 0)
         b->bytes += topic_key_bytes();
-    }
     struct envelope unpacked;
     struct copy c = p->envelope ? plain_copy(m, message) : address(b, message, &unpacked);
     const struct envelope *v = p->envelope ? p->envelope : &unpacked;
@@ -462,13 +458,6 @@ static enum err resume(struct batch *b, struct publish_rest *rest) {
     return OK;
 }
 
-static bool needs_format_3(const struct publish *p) {
-    for (size_t i = 0; i < p->count; i++)
-        if (metadata_needs_format_3(p->messages[i].envelope, p->messages[i].key))
-            return true;
-    return false;
-}
-
 /* The publishes of a trial share one limit. A commit has passed its trial, and must not fail. */
 static enum err plan_topic_within_limit(struct batch *b) {
     struct publish_trial single = {0}, *trial = b->request->trial ? b->request->trial : &single;
@@ -538,8 +527,6 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
     buf_clear(&e->envelope);
     if (p->rest && p->rest->queues)
         return note_refusal(&b, resume(&b, p->rest));
-    if (!log_allows_format(e->log, 3) && needs_format_3(p))
-        return ERR_OLD_NODE;
     memset(ret, 0, p->count * sizeof *ret);
     enum err err = note_refusal(&b, plan_and_store(&b));
     for (size_t i = 0; p->queue.n == 0 && i < b.count; i++)

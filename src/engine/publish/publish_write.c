@@ -52,7 +52,7 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
         r->image.expires_at += r->image.expires_at ? c->topic_delay_ms : 0;
     }
     if (m->idempotency_key.n > 0 && !b->topic) {
-        r->idempotency_hash = key_hash_to_store(e, c->queue->number, m->idempotency_key);
+        r->idempotency_hash = key_hash(c->queue->number, m->idempotency_key);
         r->idempotency_until =
             b->now +
             retry_key_window_ms(m->idempotency_key, c->queue->effective.base.idempotency_window_ms);
@@ -63,7 +63,7 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
     }
     bool may_have_siblings =
         b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);
-    if (may_have_siblings && log_allows_format(e->log, 3))
+    if (may_have_siblings)
         r->publish_id = b->results[c->message].id ? b->results[c->message].id : r->id;
 }
 

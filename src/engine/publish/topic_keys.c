@@ -19,9 +19,8 @@ void append_key(struct engine *e, const struct record_topic_key *r) {
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
                       uint64_t id) {
     const int64_t window_ms = retry_key_window_ms(key, topic->idempotency_window_ms);
-    append_key(e, &(struct record_topic_key){.hash = key_hash_to_store(e, topic->number, key),
-                                             .id = id,
-                                             .until = now + window_ms});
+    append_key(e, &(struct record_topic_key){
+                      .hash = key_hash(topic->number, key), .id = id, .until = now + window_ms});
 }
 
 int64_t topic_keys_expire(struct engine *e, int64_t now) {

@@ -33,11 +33,11 @@ struct record_queue_amqp queue_declaration(const struct queue *q) {
     return q->amqp ? q->amqp->image : (struct record_queue_amqp){.settings = queue_settings_none()};
 }
 
-struct record_queue_amqp queue_undeclared(const struct queue *q, bool marks_temporary) {
+struct record_queue_amqp queue_undeclared(const struct queue *q) {
     const struct record_queue_amqp d = queue_declaration(q);
     const bool is_temporary =
         d.is_declared ? !d.durable || d.exclusive || d.auto_delete : d.was_temporary;
-    return (struct record_queue_amqp){.was_temporary = marks_temporary && is_temporary,
+    return (struct record_queue_amqp){.was_temporary = is_temporary,
                                       .settings = queue_settings_none(),
                                       .expired = d.expired,
                                       .max_length = d.max_length};

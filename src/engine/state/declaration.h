@@ -17,7 +17,7 @@ bool queue_is_declared(const struct queue *q);
 /* It is deleted when its owner's connection closes. */
 bool queue_is_exclusive(const struct queue *q);
 /* The stored form after a deletion, which keeps only the counters. */
-struct record_queue_amqp queue_undeclared(const struct queue *q, bool marks_temporary);
+struct record_queue_amqp queue_undeclared(const struct queue *q);
 /* The spans of `d` must live as long as the queue's texts. */
 void queue_set_declaration(struct queue *q, const struct record_queue_amqp *d);
 /* Adds a declaration to a queue's record, which borrows its spans. */

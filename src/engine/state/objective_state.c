@@ -177,7 +177,7 @@ static void write_list(struct json_writer *w, const char *name, const struct sto
     json_end(w, ']');
 }
 
-/* Release 0.10 does not know the kind INCIDENT_UNATTENDED, so those incidents have their own list. */
+/* Incidents of the kind INCIDENT_UNATTENDED are stored in their own list. */
 static void write_open(const struct incident_state *s, bool are_unattended, struct json_writer *w) {
     json_name(w, are_unattended ? "unattended" : "open");
     json_begin(w, '[');

@@ -1,5 +1,4 @@
-/* Edits the JSON object `alert_state` of a queue's record, in which several modules keep a member. Earlier releases ignore the members
- * that they do not know. Pure functions. */
+/* Edits the JSON object `alert_state` of a queue's record, in which several modules keep a member. Pure functions. */
 #pragma once
 
 #include "base/json.h"

@@ -1,5 +1,5 @@
 /* The start of a queue's retention (engine/retention.h) and its last shortening, in its record. They are members of the JSON object
- * `alert_state`, where earlier releases ignore them; 0.4 refuses the field in which 0.5 stored the start. Pure functions. */
+ * `alert_state`. Pure functions. */
 #pragma once
 
 #include "log/record.h"

@@ -119,14 +119,13 @@ static bool may_have_uid(const struct record_message *r) {
 
 /* The headers decide, so an edit can change the uid. A new message that has already failed somewhere, such as a framework's retry in a
  * delay queue, is at home in that queue. */
-static struct record_uid uid_to_store(const struct engine *e, const struct record_message *r) {
+static struct record_uid uid_to_store(const struct record_message *r) {
     if (r->is_emptied || r->damaged_at != 0)
         return r->uid;
     struct record_uid uid = {.home = r->uid.home       ? r->uid.home
                                      : r->source.queue ? r->source.queue
                                                        : r->queue};
-    uid.is_set = uid_hash_from_headers(r->headers, &uid.hash) &&
-                 (r->uid.is_set || log_allows_format(e->log, UID_FORMAT));
+    uid.is_set = uid_hash_from_headers(r->headers, &uid.hash);
     return uid;
 }
 
@@ -146,7 +145,7 @@ size_t message_bytes(const struct record_message *r) {
 void append_message(struct engine *e, const struct record_message *r) {
     assert(r->image.next_phase == PHASE_NONE || r->image.next_phase == image_phase(&r->image));
     struct record_message with_uid;
-    const struct record_uid uid = may_have_uid(r) ? uid_to_store(e, r) : (struct record_uid){0};
+    const struct record_uid uid = may_have_uid(r) ? uid_to_store(r) : (struct record_uid){0};
     if (uid.is_set || r->uid.is_set) {
         with_uid = *r;
         with_uid.uid = uid;
@@ -155,7 +154,6 @@ void append_message(struct engine *e, const struct record_message *r) {
     objectives_note_message(e, r);
     if (r->damaged_at) {
         assert(r->payload.n == 0);
-        damage_require_format(e);
     }
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_message_put(meta, r);

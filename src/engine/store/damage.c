@@ -106,12 +106,6 @@ void event_placeholder(const struct log_record *damaged, struct record_event *re
     *ret_bytes = state_bytes(&(struct record_state){.event = *ret});
 }
 
-void damage_require_format(const struct engine *e) {
-    if (!log_allows_format(e->log, 4))
-        log_fatal("damaged data cannot be set aside while the cluster has a node of an earlier "
-                  "release; see docs/operations/damaged-data.md");
-}
-
 /* -- checking -------------------------------------------------------------------------------- */
 
 uint64_t message_damaged_at(struct engine *e, const struct slot *s) {

@@ -18,9 +18,6 @@ void message_placeholder(struct engine *e, const struct slot *s, struct span met
 /* An event with the error class DAMAGE_CLASS. It ends the history unless the record's meta part is intact. */
 void event_placeholder(const struct log_record *damaged, struct record_event *ret,
                        size_t *ret_bytes);
-/* Before a record with `damaged_at` is written. Ends the process if a node of the cluster could not read that record, so
- * that a node with an intact copy takes over. */
-void damage_require_format(const struct engine *e);
 
 /* -- checking -------------------------------------------------------------------------------- */
 

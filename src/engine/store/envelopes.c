@@ -169,7 +169,7 @@ bool message_has_deadline(struct engine *e, const struct record_message *m) {
 static bool may_remove_task_limit(const struct engine *e, const struct slot *s,
                                   const struct queue *to) {
     const bool was_collected = slot_extra(&e->st, s)->destination != 0;
-    return (to != NULL || !was_collected) && log_allows_format(e->log, SOURCE_FORMAT);
+    return to != NULL || !was_collected;
 }
 
 bool letter_may_have_task_limit(struct engine *e, const struct slot *s, const struct queue *to,

@@ -8,12 +8,6 @@ static inline struct hash128 legacy_key_hash(uint64_t scope, struct span key) {
     return hash128(key, scope);
 }
 
-/* An older node that becomes the leader must find the key too. */
-static inline struct hash128 key_hash_to_store(const struct engine *e, uint64_t scope,
-                                               struct span key) {
-    return log_allows_format(e->log, 4) ? key_hash(scope, key) : legacy_key_hash(scope, key);
-}
-
 /* The id of the message with this idempotency key, if its window is open; or 0. */
 static inline uint64_t find_queue_key(const struct engine *e, uint64_t scope, struct span key,
                                       int64_t now) {

@@ -265,9 +265,8 @@ static uint32_t log_tag(const struct engine *e) {
     return log_id == 0 ? 0 : 1 + (uint32_t)(log_id % LOG_TAG_MAX);
 }
 
-/* A node of an earlier release would refuse a token with a tag after a failover. */
 struct lease_origin current_lease_origin(const struct engine *e) {
-    return (struct lease_origin){.log_tag = log_allows_format(e->log, 11) ? log_tag(e) : 0,
+    return (struct lease_origin){.log_tag = log_tag(e),
                                  .generation = (uint32_t)e->st.identity.generation};
 }
 

@@ -8,10 +8,6 @@
 
 #include <assert.h>
 
-bool retention_covers_all(const struct engine *e, const struct policy *p) {
-    return p && p->keep_dead_ms && log_allows_format(e->log, LIFECYCLE_FORMAT);
-}
-
 struct record_queue new_queue(const struct engine *e, int64_t now, struct span name,
                               const struct policy *policy, const struct policy_texts *texts) {
     static const struct policy_texts none;
@@ -22,7 +18,7 @@ struct record_queue new_queue(const struct engine *e, int64_t now, struct span n
         .name = name,
         .policy = policy ? *policy : policy_default(),
         .texts = texts ? *texts : none,
-        .alert_state = span_str(retention_covers_all(e, policy) ? RETENTION_COVERS_ALL_JSON : ""),
+        .alert_state = span_str(policy && policy->keep_dead_ms ? RETENTION_COVERS_ALL_JSON : ""),
         .amqp = {.settings = queue_settings_none()},
     };
 }
@@ -33,8 +29,6 @@ size_t queue_room(const struct queue *q) {
 }
 
 enum err check_alert_state(const struct engine *e, const struct record_queue *r) {
-    if (!log_allows_format(e->log, 4))
-        return ERR_OLD_NODE;
     return log_has_room(e->log, LOG_USE_ALERT, queue_bytes(r)) ? OK : ERR_DISK_FULL;
 }
 

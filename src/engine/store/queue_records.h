@@ -3,9 +3,6 @@
 
 #include "engine/store/context.h"
 
-/* True if a retention that is being set covers all stored letters. Otherwise it has no start yet. */
-bool retention_covers_all(const struct engine *e, const struct policy *p);
-
 /* The audit entry for a change of the queue `r`. It borrows its texts. */
 struct audit_entry queue_audit_entry(const struct record_queue *r, int64_t now,
                                      enum audit_action action, const struct act *act,
@@ -15,7 +12,7 @@ enum err emit_queue_audited(struct engine *e, const struct record_queue *r, int6
                             enum audit_action action, const struct act *act,
                             const char *result) MUST_CHECK;
 
-/* Whether a record that changes only the alert state may be written. It may use the disk's reserve. ERR_OLD_NODE, ERR_DISK_FULL. */
+/* Whether a record that changes only the alert state may be written. It may use the disk's reserve. ERR_DISK_FULL. */
 enum err check_alert_state(const struct engine *e, const struct record_queue *r) MUST_CHECK;
 
 /* Whether a queue of that name may be created. ERR_TOO_MANY_QUEUES; ERR_INVALID for a reserved name. */

@@ -70,10 +70,7 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
 }
 
 int64_t due_at_to_store(const struct engine *e, const struct slot *s) {
-    const bool has_objective = queue_at(&e->st, s->queue)->effective.objectives.finish_ms != 0;
-    if (!has_objective || s->deliveries == 0 || !log_allows_format(e->log, OBJECTIVES_FORMAT))
-        return 0;
-    return slot_due_at(&e->st, s);
+    return s->deliveries != 0 ? slot_due_at(&e->st, s) : 0;
 }
 
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,

@@ -23,8 +23,7 @@ void read_message_but(struct engine *e, const struct slot *s, size_t payload_mos
 /* The same for whoever does not look at the payload: it may be there or not. */
 void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
                        struct record_message *ret);
-/* A rewritten message replaces the records from which its due time follows. Earlier releases cannot read that field, so it is only
- * stored for an objective. Otherwise 0. */
+/* A rewritten message replaces the records from which its due time follows. 0 if it has never been delivered. */
 int64_t due_at_to_store(const struct engine *e, const struct slot *s);
 /* Reads enough to write the message again: a shared payload is left unread. */
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,

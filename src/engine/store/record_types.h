@@ -27,7 +27,6 @@ struct image_visitor {
 
 struct record_kind {
     enum record_role role;
-    unsigned format; /* the first record format that has this type */
     /* Either a list of fields, or a hand-written decoder, which may use `ids` as storage. */
     record_fields *fields;
     enum err (*decode)(const struct log_record *r, uint64_t *ids, struct any_record *ret);
@@ -50,8 +49,6 @@ struct record_kind {
 
 /* NULL for an unknown type. */
 const struct record_kind *record_kind(unsigned type);
-/* False while the cluster has a node that cannot read this type. */
-bool record_type_is_allowed(const struct engine *e, enum record_type type);
 /* The indexes of the objects of a type; none for a change or an unknown type. */
 struct index_range record_range(const struct engine_state *st, unsigned type);
 /* Visits all images of a type; none unless its role is RECORD_ROLE_IMAGE. */

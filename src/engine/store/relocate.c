@@ -133,7 +133,6 @@ enum err relocate_payload(struct engine *e, struct any_record *r) {
     r->data = stored.bytes;
     r->damaged_at = stored.damaged_at;
     if (stored.damaged_at) {
-        damage_require_format(e);
         damage_suspect_sharers(e, r->number);
     }
     emit_record(e, r);
@@ -156,7 +155,6 @@ enum err relocate_key_state(struct engine *e, struct any_record *r) {
     } else if (stored.queue != 0) {
         r->key_state = (struct record_key_state){.queue = q->number, .key = stored.key};
     } else {
-        damage_require_format(e);
         r->key_state = (struct record_key_state){.queue = q->number, .lost_key = hash};
     }
     return copy(e, r);

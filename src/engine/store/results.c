@@ -13,7 +13,7 @@ enum err result_check(const struct engine *e, const struct slot *s, struct job_r
     if (result.text.n > LIMIT_RESULT ||
         (result.text.n > 0 && frame_bytes > log_frame_bytes_max(e->log)))
         return ERR_TOO_LARGE;
-    return log_allows_format(e->log, UID_FORMAT) ? OK : ERR_OLD_NODE;
+    return OK;
 }
 
 struct job_result result_fit(const struct engine *e, struct job_result result) {

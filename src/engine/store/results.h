@@ -4,7 +4,7 @@
 
 #include "engine/store/context.h"
 
-/* ERR_TOO_LARGE, also if compaction could not copy the result together with its message; ERR_OLD_NODE. */
+/* ERR_TOO_LARGE, also if compaction could not copy the result together with its message. */
 enum err result_check(const struct engine *e, const struct slot *s,
                       struct job_result result) MUST_CHECK;
 /* The result as it can be stored now. A success must not wait for disk space, so the text may give way. */

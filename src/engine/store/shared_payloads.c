@@ -6,8 +6,7 @@
 #include <assert.h>
 
 bool payload_should_share(const struct engine *e, size_t payload_bytes, size_t copies) {
-    return copies > 1 && payload_bytes >= e->shared_payload_bytes_min &&
-           record_type_is_allowed(e, RECORD_PAYLOAD);
+    return copies > 1 && payload_bytes >= e->shared_payload_bytes_min;
 }
 
 size_t payload_record_bytes(size_t payload_bytes) {

@@ -220,14 +220,13 @@ static enum job_outcome outcome_in_fan_out(const struct engine *e, uint64_t id,
     return awaits_others && fan_out_member(&e->st, l, id) ? JOB_OUTCOME_PASSED_ON : outcome;
 }
 
-/* The outcome is stored only if the event does not imply it. Until all nodes read that, they count the implied one. */
-static void record_outcome(const struct engine *e, struct record_state *r,
-                           enum job_outcome outcome) {
+/* The outcome is stored only if the event does not imply it. */
+static void record_outcome(struct record_state *r, enum job_outcome outcome) {
     if (outcome != JOB_OUTCOME_NONE)
         r->image.letter.job_part = outcome == JOB_OUTCOME_SENT ? JOB_PART_OPEN : JOB_PART_NONE;
     if (outcome == JOB_OUTCOME_NONE || outcome == JOB_OUTCOME_PASSED_ON)
         r->job_was = JOB_PART_NONE;
-    else if (job_outcome_of(r) != outcome && log_allows_format(e->log, LIFECYCLE_FORMAT))
+    else if (job_outcome_of(r) != outcome)
         r->job_outcome = outcome;
 }
 
@@ -354,9 +353,9 @@ void message_transition(const struct engine *e, struct record_state *r, enum tri
     } else if (t->outcome == JOB_OUTCOME_RETURNED_LATE) {
         r->job_outcome = t->outcome;
     } else if (r->job_was == JOB_PART_OPEN && (phase == PHASE_DEAD || phase == PHASE_IN_DLQ)) {
-        record_outcome(e, r, outcome_before_retry(phase, trigger));
+        record_outcome(r, outcome_before_retry(phase, trigger));
     } else if (r->job_was != JOB_PART_NONE) {
-        record_outcome(e, r, outcome_in_fan_out(e, r->id, &r->image.letter, t->outcome));
+        record_outcome(r, outcome_in_fan_out(e, r->id, &r->image.letter, t->outcome));
     }
 }
 

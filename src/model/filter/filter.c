@@ -303,8 +303,3 @@ bool filter_selects_by_cause(const struct filter *f) {
             return true;
     return false;
 }
-
-bool filter_needs_format_4(const struct filter *f) {
-    return filter_has(f, WORD_DUPLICATE) || filter_has(f, WORD_TIMESTAMP) ||
-           filter_has(f, WORD_ROOT_CLASS);
-}

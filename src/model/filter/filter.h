@@ -148,8 +148,6 @@ bool filter_has(const struct filter *f, enum filter_word word);
 bool filter_selects_by_cause(const struct filter *f);
 /* True if a message_id term has the form of death_message_id, which the stored message alone does not determine. */
 bool filter_has_death_id(const struct filter *f);
-/* True if it has a word that nodes before record format 4 cannot parse. */
-bool filter_needs_format_4(const struct filter *f);
 
 /* -- for those who answer -------------------------------------------------------------------- */
 

@@ -71,10 +71,3 @@ void metadata_pack(const struct metadata *m, uint8_t priority, struct buf *out) 
     envelope_pack(out, &v);
     buf_release(&list);
 }
-
-bool metadata_needs_format_3(struct span envelope, struct span key) {
-    struct envelope v;
-    return key.n > UINT8_MAX || !span_is_utf8(key) ||
-           (envelope_unpack(envelope, &v) == OK && envelope.n > 0 &&
-            (v.flags || !v.key_count || v.native.n > 0));
-}

@@ -27,6 +27,3 @@ void metadata_add_property_list(const struct metadata *m, uint8_t priority, stru
 static inline uint64_t message_first_id(const struct message_view *m) {
     return m->origin_id != 0 ? m->origin_id : m->id;
 }
-
-/* True if a node that only reads record format 2 would reject or misread such a message. */
-bool metadata_needs_format_3(struct span envelope, struct span key);

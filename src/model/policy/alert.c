@@ -250,62 +250,6 @@ size_t alerts_read(struct span json, struct alert *ret, size_t most) {
     return n;
 }
 
-bool alerts_need_format_3(struct span json) {
-    struct alert alerts[ALERTS_MAX];
-    for (size_t i = 0, n = alerts_read(json, alerts, ALERTS_MAX); i < n; i++)
-        if (alert_is_about_source(alerts[i].kind))
-            return true;
-    return false;
-}
-
-static bool has_member(struct span json, const char *name) {
-    struct json *alerts = json_parse_stored(json);
-    bool found = false;
-    for (size_t i = 0; i < json_count(alerts); i++)
-        found |= json_get(json_at(alerts, i), name) != NULL;
-    json_free(alerts);
-    return found;
-}
-
-bool alerts_need_format_4(struct span json) {
-    return has_member(json, "format");
-}
-
-bool alerts_need_format_5(struct span json) {
-    return has_member(json, "share_incidents");
-}
-
-static bool contains(struct span text, const char *part) {
-    return text.n > 0 && memmem(text.p, text.n, part, strlen(part)) != NULL;
-}
-
-/* The stored form is json_dump's, which has no white space and escapes the quotes within strings. */
-bool alerts_need_format_6(struct span stored) {
-    return contains(stored, "\"kind\":\"failing\"") || contains(stored, "\"kind\":\"waiting\"");
-}
-
-bool alerts_need_format_7(struct span stored) {
-    return contains(stored, "\"values\":") || contains(stored, "\"awaiting_approval\":") ||
-           contains(stored, "\"kind\":\"unhealthy\"");
-}
-
-bool alerts_need_format_9(struct span stored) {
-    return contains(stored, "\"kind\":\"objective\"");
-}
-
-bool alerts_need_format_11(struct span stored) {
-    struct json *alerts =
-        contains(stored, "\"share_incidents\":") ? json_parse_stored(stored) : NULL;
-    bool is_found = false;
-    for (size_t i = 0; i < json_count(alerts); i++) {
-        const struct json *alert = json_at(alerts, i);
-        is_found |= json_get(alert, "share_incidents") != NULL &&
-                    alert_format_parse(member_text(alert, "format")) != ALERT_PAGERDUTY;
-    }
-    json_free(alerts);
-    return is_found;
-}
-
 static uint64_t digest(const struct span *parts, size_t count) {
     uint8_t sum[HMAC_BYTES];
     hmac_sha256(span_str("nixie alert"), parts, count, sum);

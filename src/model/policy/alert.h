@@ -94,19 +94,6 @@ void alerts_check(const struct json *alerts, struct field_errors *errors);
 /* Reads JSON text that alerts_check has found good: returns how many there are, at most `most`;
  * none for an empty text. */
 size_t alerts_read(struct span json, struct alert *ret, size_t most);
-/* True if such a text has a kind that a node of record format 2 cannot read. */
-bool alerts_need_format_3(struct span json);
-/* True if it has a member that a node of record format 3 cannot read. */
-bool alerts_need_format_4(struct span json);
-bool alerts_need_format_5(struct span json);
-/* True if the stored form of a policy's alerts has a kind that release 0.5 cannot read. Does not parse it. */
-bool alerts_need_format_6(struct span stored);
-/* The same for a kind or member that release 0.6 cannot read. */
-bool alerts_need_format_7(struct span stored);
-/* The same for a kind that release 0.8 cannot read. */
-bool alerts_need_format_9(struct span stored);
-/* The same for `share_incidents` with the format `json`, which release 0.10 cannot read. Parses only a text with that member. */
-bool alerts_need_format_11(struct span stored);
 
 /* Identifies the alert's destination (format, URL and routing key) without revealing it. */
 uint64_t alert_receiver_id(const struct alert *a);

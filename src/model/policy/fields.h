@@ -68,8 +68,6 @@ struct policy_field {
     const char *help;
     /* Describes a built-in value that depends on other settings. */
     const char *built_in;
-    /* The first record format that has this extension, if that is above 3. A cluster refuses it until all nodes have that format. */
-    unsigned format;
     bool is_inherited; /* the server has the setting `default.PATH` */
     /* Its bit of enum objective; or of enum policy_member, for an inherited field that is no extension. */
     unsigned bit;

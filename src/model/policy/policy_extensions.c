@@ -128,15 +128,3 @@ struct span policy_extensions_inherit_mask(struct span stored, const struct json
         buf_add(storage, stored.p + 1, stored.n - 1);
     return buf_span(storage);
 }
-
-unsigned policy_extensions_format(struct span stored) {
-    struct json *members = json_parse_stored(stored);
-    unsigned format = 3;
-    for (struct policy_row row = {0}; policy_row_next(&row);)
-        if (policy_row_value(&row, members) != NULL)
-            format = MAX(format, row.field->format);
-    if (json_get(json_get(members, "push"), "external") != NULL)
-        format = MAX(format, 11);
-    json_free(members);
-    return format;
-}

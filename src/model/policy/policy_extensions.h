@@ -29,6 +29,3 @@ struct span policy_dead_letter_topic(const struct json *members);
 struct span policy_forward_to(const struct json *members);
 /* Applies those that resolve.h does not, such as `dead_letter_topic` and `forward_to`. They take precedence over other sources. */
 void policy_extensions_compile(const struct json *members, struct effective_policy *p);
-
-/* The first record format that has all of these members. `stored` is not empty. */
-unsigned policy_extensions_format(struct span stored);

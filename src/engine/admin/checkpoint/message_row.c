@@ -21,7 +21,7 @@ enum {
     HAS_OWN_MAX_RETRIES = 1 << 16,
 };
 
-/* The upper bits of COLUMN_UNTRIED, which earlier releases ignore, hold the time from a message's due time to its last change. */
+/* The upper bits of COLUMN_UNTRIED hold the time from a message's due time to its last change. */
 enum { DUE_AGE_SHIFT = 16 };
 
 static void put_flag(uint64_t *c, unsigned flag, bool is_set) {

@@ -66,7 +66,7 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
     ret->provenance = old->provenance; /* with it, the headers may be only in the envelope */
     ret->created_at = old->created_at;
     ret->publish_id = message_publish_id(old);
-    ret->is_restored = log_allows_format(e->log, 4);
+    ret->is_restored = true;
     if (ret->image.is_ordered)
         ret->image.order_rank = ret->publish_id;
     ret->trail = old->trail;

@@ -383,8 +383,6 @@ enum err engine_seek_begin(struct engine *e, int64_t now, const struct seek_requ
         return ERR_WRONG_STATE;
     if (q->is_seeking || q->is_being_copied)
         return ERR_IN_USE;
-    if (!log_allows_format(e->log, 3))
-        return ERR_OLD_NODE;
     struct seek *s = *ret = mem_alloc(sizeof *s);
     *s = (struct seek){
         .engine = e,

@@ -27,7 +27,7 @@
 /* Always keeps the newest entry. */
 static void trim_audit(struct engine *e) {
     uint64_t surplus = space_audit_surplus(e);
-    if (surplus == 0 || e->st.audit.count < 2 || !log_allows_format(e->log, 3) ||
+    if (surplus == 0 || e->st.audit.count < 2 ||
         !log_has_room(e->log, LOG_USE_REMOVE, ENGINE_RECORD_ROOM))
         return;
     struct record_engine r = engine_image(&e->st);

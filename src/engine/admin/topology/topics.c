@@ -148,8 +148,6 @@ static enum err replace_binding(struct engine *e, int64_t now, const struct subs
         return ERR_TOO_LARGE;
     if (!binding_filter_is_valid(s->arguments, &(struct predicate_error){0}))
         return ERR_INVALID;
-    if (!log_allows_format(e->log, 3))
-        return ERR_OLD_NODE;
     if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
@@ -268,8 +266,6 @@ enum err engine_subscription_create(struct engine *e, int64_t now,
         return ERR_INVALID;
     if (e->st.topology.live_bindings >= LIMIT_BINDINGS)
         return ERR_TOO_MANY_BINDINGS;
-    if (!log_allows_format(e->log, 3))
-        return ERR_OLD_NODE;
     enum err err = prepare_queue(e, binding->destination,
                                  queue_by_name(&e->st, binding->destination), config->policy);
     if (err != OK)

@@ -124,8 +124,6 @@ enum err engine_exchange_check(const struct engine *e, const struct exchange_new
         return ERR_TOO_LARGE;
     if (e->st.topology.live_exchanges >= LIMIT_EXCHANGES)
         return ERR_TOO_MANY_EXCHANGES;
-    if (x->is_delayed && !log_allows_format(e->log, 3))
-        return ERR_OLD_NODE;
     const struct record_exchange r = exchange_record(e, x);
     return log_has_room(e->log, LOG_USE_ACCEPT, exchange_bytes(&r)) ? OK : ERR_DISK_FULL;
 }
@@ -262,7 +260,7 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
     const struct queue *q = queue_by_number(&e->st, r->queue);
     bool has_tombstone = r->dropping && mask_tombstone(e, q, &texts, &tombstone);
     struct record_topic_key links[2];
-    size_t link_count = has_tombstone ? mask_links(e, q, &tombstone, links) : 0;
+    size_t link_count = has_tombstone ? mask_links(q, &tombstone, links) : 0;
     bytes += has_tombstone ? queue_bytes(&tombstone) + link_count * topic_key_bytes() : 0;
     struct orphans o;
     orphans_init(&o, 0);
@@ -310,21 +308,13 @@ bool engine_is_bound(const struct engine *e, const struct binding_new *b) {
     return find_ends(e, b, &r) == OK && binding_find(&e->st, &r) != NULL;
 }
 
-static enum err check_filter(const struct engine *e, struct span arguments) {
-    if (!binding_filter_is_valid(arguments, &(struct predicate_error){0}))
-        return ERR_INVALID;
-    /* An older node would ignore it. */
-    return log_allows_format(e->log, 3) || !binding_is_filtered(arguments) ? OK : ERR_OLD_NODE;
-}
-
 enum err engine_binding_check(const struct engine *e, const struct binding_new *b) {
     const size_t bytes =
         binding_bytes(&(struct record_binding){.key = b->key, .arguments = b->arguments});
     if (b->arguments.n > binding_arguments_max(b->arguments) || bytes > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
-    const enum err err = check_filter(e, b->arguments);
-    if (err != OK)
-        return err;
+    if (!binding_filter_is_valid(b->arguments, &(struct predicate_error){0}))
+        return ERR_INVALID;
     if (e->st.topology.live_bindings >= LIMIT_BINDINGS)
         return ERR_TOO_MANY_BINDINGS;
     return log_has_room(e->log, LOG_USE_ACCEPT, bytes) ? OK : ERR_DISK_FULL;
@@ -379,7 +369,7 @@ enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *
 
 bool engine_queue_was_temporary(const struct engine *e, struct span queue) {
     const struct queue *q = queue_by_name(&e->st, queue);
-    return q && q->deleted_at && queue_undeclared(q, true).was_temporary;
+    return q && q->deleted_at && queue_undeclared(q).was_temporary;
 }
 
 enum err engine_queue_amqp(const struct engine *e, struct span queue, struct queue_amqp_view *ret) {

@@ -186,11 +186,11 @@ static bool is_secondary_copy(const struct engine *e, const struct slot *s,
 
 /* Sets the queue to which a redrive through `to` returns the message. With `is_new_origin`, that is `from` even if the
  * message came from another queue, which must not receive it once for each copy. */
-static void set_origin(const struct engine *e, const struct queue *from, const struct queue *to,
-                       bool is_new_origin, struct record_message *m) {
+static void set_origin(const struct queue *from, const struct queue *to, bool is_new_origin,
+                       struct record_message *m) {
     if (span_equal(m->origin, span_of(to->name, to->name_bytes))) {
         m->origin = (struct span){0};
-    } else if (m->origin.n == 0 || (is_new_origin && log_allows_format(e->log, SOURCE_FORMAT))) {
+    } else if (m->origin.n == 0 || is_new_origin) {
         if (m->first_origin.n == 0) /* its mask still applies */
             m->first_origin = m->origin;
         m->origin = span_of(from->name, from->name_bytes);
@@ -202,7 +202,7 @@ static void set_origin(const struct engine *e, const struct queue *from, const s
 static bool needs_redrive_mark(const struct engine *e, const struct queue *q, const struct slot *s,
                                const struct record_message *m) {
     const struct letter *l = s ? slot_letter(&e->st, s) : NULL;
-    if (!l || l->redrive_count == 0 || !log_allows_format(e->log, SOURCE_FORMAT))
+    if (!l || l->redrive_count == 0)
         return false;
     const bool has_moved_since = slot_extra(&e->st, s)->reason != REASON_NONE && m->source.queue;
     const size_t entries = m->trail.n / TRAIL_ENTRY_BYTES;
@@ -285,7 +285,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     m->how = MESSAGE_MOVED;
     m->moved_from = q->number;
     m->queue = to->number;
-    set_origin(e, q, to, s && !t->is_plain_move && is_secondary_copy(e, s, m), m);
+    set_origin(q, to, s && !t->is_plain_move && is_secondary_copy(e, s, m), m);
     if (s)
         carry_plan(e, s, m, &t->carry);
     else
@@ -340,7 +340,7 @@ bool target_keeps_letter(struct engine *e, const struct queue *q, int64_t now,
     struct record_message m = t->message;
     m.image.reason = t->reason;
     set_ttl(&m, t->queues[0], now, -1);
-    return log_allows_format(e->log, SOURCE_FORMAT) && is_final_stop(e, q, t->queues[0], &m);
+    return is_final_stop(e, q, t->queues[0], &m);
 }
 
 enum trigger target_failure_trigger(struct engine *e, const struct slot *s, int64_t now,
@@ -477,11 +477,11 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
     }
 }
 
-/* Returns the name of the queue that owns the moving message; empty if the log cannot store it. */
+/* Returns the name of the queue that owns the moving message. */
 static struct span take_source(const struct engine *e, const struct slot *s,
                                struct record_message *m) {
     struct span source = slot_source(&e->st, s);
-    if (source.n > 0 || !log_allows_format(e->log, SOURCE_FORMAT))
+    if (source.n > 0)
         return source;
     if (letter_keeps_cause(e, s))
         return letter_owner(e, s);

@@ -260,8 +260,6 @@ enum err engine_report_error(struct engine *e, int64_t now, const struct error_r
     const struct record_report r = record_of(e, now, report);
     if (r.keys[0] == 0 || r.failure.error.n + r.failure.detail.n == 0)
         return ERR_INVALID;
-    if (!record_type_is_allowed(e, RECORD_REPORT))
-        return ERR_OLD_NODE;
     e->reports.reported_at = now;
     index_open(e);
     /* The budget has no clock, because it decides the reply. */

@@ -168,7 +168,7 @@ static bool expects_reports(const struct engine *e) {
     bool has_reporter = e->reports.index != NULL;
     for (size_t i = 0; i < e->st.tokens.count && !has_reporter; i++)
         has_reporter = e->st.tokens.items[i].token.roles & 1U << ROLE_REPORT;
-    return has_reporter && record_type_is_allowed(e, RECORD_REPORT);
+    return has_reporter;
 }
 
 bool group_awaits_errors(const struct engine *e, const struct group *g) {

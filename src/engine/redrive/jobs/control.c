@@ -106,7 +106,7 @@ struct job_decision job_next(const struct engine *e, const struct job *j, enum j
         .lacks_evidence = sample_obstacle(j) != NULL,
         .has_unproven_stall = j->sending.has_unproven_stall,
         .has_discards = r->counts.discarded > 0,
-        .retries_sample = r->when_deployed && log_allows_format(e->log, PROBE_FORMAT),
+        .retries_sample = r->when_deployed,
         .is_out_of_retries = r->failed_samples >= LIMIT_PROBES,
         .may_resample = pacing_may_resample(e, j),
         .may_revoke_success = j->sending.copies_due_at != 0,

@@ -164,8 +164,7 @@ void engine_deployment_report(struct engine *e, int64_t now, uint32_t number,
         return;
     struct record_job r = job_image(j);
     detail = span_cut_utf8(detail, DETAIL_BYTES_MAX);
-    const bool may_probe =
-        deployment == DEPLOYMENT_UNKNOWN && log_allows_format(e->log, PROBE_FORMAT);
+    const bool may_probe = deployment == DEPLOYMENT_UNKNOWN;
     /* After a probe has gone out, or an operator has overridden the last one, the outcomes decide. */
     const bool has_probed = r.lacks_versions && (!r.awaits_deployment || r.sent > r.sent_before ||
                                                  r.failed_samples >= LIMIT_PROBES);

@@ -14,7 +14,7 @@ static void relate(struct job *j, struct span queue) {
 
 void job_relate_queues(const struct engine *e, struct job *j, const struct slot *s) {
     struct span source = slot_source(&e->st, s);
-    if (source.n == 0 || !log_allows_format(e->log, 3))
+    if (source.n == 0)
         return;
     const struct queue *storage = queue_at(&e->st, s->queue);
     relate(j, source);

@@ -338,7 +338,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .bypass_pause = job->bypass_pause,
         .without_evidence = job->without_evidence,
         .is_return = job->is_return,
-        .is_adaptive = job->is_adaptive && log_allows_format(e->log, 5),
+        .is_adaptive = job->is_adaptive,
         .when_deployed = job->when_deployed,
         .awaits_deployment = job->when_deployed,
         .quiet_seconds = job->quiet_seconds,
@@ -415,32 +415,12 @@ static enum log_use start_use(const struct engine *e, const struct record_job *r
     return count > 0 ? job_log_use(r) : LOG_USE_OPTIONAL;
 }
 
-/* The record format that a node must read to take over the job. */
-static unsigned format_of_job(const struct record_job *r) {
-    if (r->observe_seconds > 0 || r->sends_once)
-        return 7;
-    struct filter *f = r->filter.n > 0
-                           ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
-                           : NULL;
-    bool is_new = f && (filter_has(f, WORD_PUBLISH_ID) || filter_has(f, WORD_MESSAGE_ID) ||
-                        filter_has(f, WORD_CORRELATION_ID) || filter_has(f, WORD_CONTENT_TYPE) ||
-                        filter_has(f, WORD_TEXT));
-    for (enum filter_word word = WORD_TOPIC; f && word <= WORD_CONSUMER; word++)
-        is_new |= filter_has(f, word);
-    bool is_newest =
-        r->without_evidence || r->is_return || r->when_deployed || (f && filter_needs_format_4(f));
-    filter_free(f);
-    return is_newest ? 4 : is_new || r->bypass_pause || (r->to_name.n > 0 && !r->to) ? 3 : 2;
-}
-
 /* Makes the job's first records, and checks that they may be written. */
 static enum err prepare_start(const struct engine *e, int64_t now, const struct job_new *job,
                               struct record_job *r, struct audit_entry *entry) {
     const enum err err = job_image_of_new(e, now, job, r);
     if (err != OK)
         return err;
-    if (!log_allows_format(e->log, format_of_job(r)))
-        return ERR_OLD_NODE;
     if (e->st.jobs_active >= LIMIT_JOBS_ACTIVE)
         return ERR_TOO_MANY_JOBS;
     const struct act who = {.actor = r->actor, .reason = r->reason};

@@ -4,7 +4,6 @@
 #include "engine/letters.h"
 #include "engine/store/context.h"
 
-#define PROBE_FORMAT 5
 #define JOB_POLL_MS 50 /* between two looks at an obstacle whose end does not wake the job */
 
 /* A job's image as it stands. */

@@ -214,8 +214,7 @@ bool pacing_may_resample(const struct engine *e, const struct job *j) {
         return false;
     const struct failure_share at_worst = {r->counts.died_again + r->sample, r->counts.selected};
     return job_is_paced(r) && (job_is_adaptive(r) || r->rate_milli == 0) &&
-           r->counts.remaining > r->sample && log_allows_format(e->log, PROBE_FORMAT) &&
-           !failure_share_exceeds(at_worst, r->stop_if_ppm);
+           r->counts.remaining > r->sample && !failure_share_exceeds(at_worst, r->stop_if_ppm);
 }
 
 void job_reset_share(struct record_job *r) {

@@ -238,10 +238,6 @@ void job_select_some(struct engine *e, struct job *j, int64_t now, struct time_b
         entry.result = span_str(result);
     }
     const char *refusal = NULL;
-    if (r.lacks_versions && !log_allows_format(e->log, PROBE_FORMAT)) {
-        refusal = "worker versions are unknown, and probing requires that all nodes are upgraded";
-        r.lacks_versions = false;
-    }
     if (is_last && j->has_count_max && r.counts.remaining > j->count_max) {
         snprintf(result, sizeof result, "%s letters match now, but only %s were confirmed",
                  number_grouped(r.counts.remaining).text, number_grouped(j->count_max).text);

@@ -1,4 +1,4 @@
-/* The marks are named entries of the kind SOURCE_ENTRY_COLLECTED, which earlier releases keep and ignore:
+/* The marks are named entries of the kind SOURCE_ENTRY_COLLECTED:
  *
  *   caught_up    the time at which the source caught up with all its queues, in decimal; 1 from releases up to 0.10
  *   queue/NAME   a dead-letter queue that the source has read: 1 once it has caught up with it, and 0 before */
@@ -40,8 +40,6 @@ static enum err write_mark(struct engine *e, struct span source, const char *nam
                            const char *value) {
     if (span_equal_str(read_mark(e, source, name), value) || !source_definition(e, source))
         return OK;
-    if (!log_allows_format(e->log, 4))
-        return ERR_OLD_NODE;
     const struct record_source r = {SOURCE_ENTRY_COLLECTED, source, span_str(name),
                                     span_str(value)};
     return emit_source_records(e, LOG_USE_ACCEPT, &r, 1, NULL);

@@ -6,6 +6,6 @@
 #include "engine/store/context.h"
 
 bool backlog_has(const struct engine *e, struct span source, const struct source_item *item);
-/* Prepares for a definition that has this effect. ERR_OLD_NODE, ERR_DISK_FULL. */
+/* Prepares for a definition that has this effect. ERR_DISK_FULL. */
 enum err backlog_expect(struct engine *e, struct span source,
                         enum source_backlog backlog) MUST_CHECK;

@@ -107,9 +107,9 @@ void identity_append(struct engine *e, int64_t now, const struct queue *q,
                      const struct source_item *item, uint64_t id) {
     bool is_live = item->reason == REASON_NONE;
     if (item->identity.n > 0 && !(is_live && item->is_identity_weak))
-        append_key(e, &(struct record_topic_key){
-                          key_hash_to_store(e, q->number | IDENTITY_SALT, item->identity), id,
-                          now + (is_live ? LIVE_IDENTITY_MS : DAY_MS)});
+        append_key(e,
+                   &(struct record_topic_key){key_hash(q->number | IDENTITY_SALT, item->identity),
+                                              id, now + (is_live ? LIVE_IDENTITY_MS : DAY_MS)});
 }
 
 /* -- letters that were put back ------------------------------------------------------------------ */
@@ -266,9 +266,8 @@ static struct hash128 content_hash(const struct queue *q, uint64_t digest, uint6
     return key_hash(q->number | CONTENT_SALT, span_of(parts, sizeof parts));
 }
 
-static struct hash128 sent_id_hash(const struct engine *e, const struct queue *q,
-                                   struct span sent_id) {
-    return key_hash_to_store(e, q->number | SENT_ID_SALT, sent_id);
+static struct hash128 sent_id_hash(const struct queue *q, struct span sent_id) {
+    return key_hash(q->number | SENT_ID_SALT, sent_id);
 }
 
 static bool is_observed(const struct engine *e, const struct slot *s) {
@@ -280,7 +279,7 @@ void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
     const struct queue *q = queue_at(&e->st, s->queue);
     int64_t until = now + sent->observe_ms + DAY_MS + q->effective.keep_sent_ms;
     if (sent->text.n > 0)
-        append_key(e, &(struct record_topic_key){sent_id_hash(e, q, sent->text), s->id, until});
+        append_key(e, &(struct record_topic_key){sent_id_hash(q, sent->text), s->id, until});
     if (sent->record.lo)
         append_key(
             e, &(struct record_topic_key){sent->is_duplicate ? served_hash(q, s->id) : sent->record,
@@ -307,7 +306,7 @@ void identities_prefetch(const struct engine *e, const struct queue *q,
         const struct round_letter *r = &round->letters[i];
         hashes[count++] = r->record.lo;
         if (r->outcome == ROUND_SENT) {
-            hashes[count++] = sent_id_hash(e, q, r->text).lo;
+            hashes[count++] = sent_id_hash(q, r->text).lo;
             hashes[count++] = content_hash(q, r->digest, 0).lo;
         }
     }

@@ -14,8 +14,6 @@
 #define RECALL_STEP_BYTES ((size_t)64 * 1024)
 
 enum err kept_recall(struct engine *e, const struct slot *s, int64_t now, const struct act *act) {
-    if (!log_allows_format(e->log, RECALL_FORMAT))
-        return ERR_OLD_NODE;
     struct recall_plan plan;
     recall_plan(e, s, now, act_cut(act).actor, &plan);
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, plan.bytes))
@@ -65,8 +63,6 @@ enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, co
     const struct queue *q = queue_in_use(&e->st, queue);
     if (q == NULL)
         return ERR_NO_QUEUE;
-    if (!log_allows_format(e->log, RECALL_FORMAT))
-        return ERR_OLD_NODE;
     struct time_budget budget = engine_budget(e);
     const struct slot *s = next_selected(e, q, r, &budget);
     if (s && r->is_dry_run && !log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM))

@@ -4,6 +4,6 @@
 #include "engine/store/context.h"
 
 /* For operations that continue with the dead letter: recalls one kept copy in its own frame, without an audit entry.
- * ERR_OLD_NODE, ERR_DISK_FULL. */
+ * ERR_DISK_FULL. */
 enum err kept_recall(struct engine *e, const struct slot *s, int64_t now,
                      const struct act *act) MUST_CHECK;

@@ -237,23 +237,6 @@ struct record_state outbound_death(const struct engine *e, const struct slot *s,
     return r;
 }
 
-/* While a node of the cluster cannot read EVENT_WITHDRAWN. */
-static void die_unsent(struct engine *e, const struct slot *s, int64_t now, struct span error) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    const struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes),
-                                        .reason = REASON_UNROUTABLE,
-                                        .error_class = span_str(REFUSAL_CLASS),
-                                        .error = error};
-    struct group_choice choice;
-    group_choose(e, now, q, &facts, (struct span){0}, true, &choice);
-    struct record_state r = outbound_death(e, s, now, &facts);
-    r.image.letter.group = choice.group;
-    log_frame_begin(e->log, choice.bytes + state_bytes(&r));
-    group_append(e, &choice);
-    append_state(e, &r);
-    log_frame_end(e->log);
-}
-
 enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, bool is_refused,
                            struct span text) {
     if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
@@ -262,12 +245,8 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     if (j && is_refused)
         text_replace(&j->sending.refusal, text);
     const uint64_t id = s->id;
-    enum err err = OK;
-    if (log_allows_format(e->log, 4))
-        err = letter_withdraw(e, s, now, ON_WITHDRAW, span_str(is_refused ? REFUSAL_CLASS : ""),
-                              text);
-    else
-        die_unsent(e, s, now, text);
+    const enum err err =
+        letter_withdraw(e, s, now, ON_WITHDRAW, span_str(is_refused ? REFUSAL_CLASS : ""), text);
     if (j && err == OK)
         destination_note_withdrawal(j, id);
     return err;
@@ -324,10 +303,6 @@ void outbound_append_late_return(struct engine *e, const struct slot *s) {
     struct job *j = job_by_number(&e->st, slot_letter(&e->st, s)->job);
     if (j == NULL || j->image.is_return)
         return;
-    if (!log_allows_format(e->log, LIFECYCLE_FORMAT)) {
-        job_add_suspect(&e->st, j, "a sent letter has returned late");
-        return;
-    }
     struct record_state counted = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE),
                         detached = counted;
     message_transition(e, &counted, ON_FAILURE);

@@ -132,10 +132,6 @@ static enum err check_put(const struct engine *e, const struct source_put *put, 
 
 static enum err put_source(struct engine *e, int64_t now, const struct source_put *put,
                            const struct json *definition, const struct act *act) {
-    bool has_limits = json_get(definition, "copy") || json_get(definition, "max") ||
-                      json_get(definition, "since_ms");
-    if (!log_allows_format(e->log, source_is_outbox(definition) ? 9 : has_limits ? 4 : 3))
-        return ERR_OLD_NODE;
     const struct source_entry *old = source_definition(e, put->name);
     struct source_view last;
     if (old == NULL && engine_source_at(e, SOURCES_MAX - 1, &last))
@@ -200,7 +196,7 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
     struct record_source r = {.kind = SOURCE_ENTRY_DEFINITION, .source = name};
     const bool has_progress = source_entry_at(&e->st.sources, SOURCE_ENTRY_POSITION, name, 0) ||
                               source_entry_at(&e->st.sources, SOURCE_ENTRY_RECEIPTS, name, 0);
-    if (q && has_progress && log_allows_format(e->log, 4))
+    if (q && has_progress)
         r = removal_record(q, source_definition(e, name)->definition, value);
     const struct audit_entry entry = audit_entry_of(now, name, act, "removed");
     return emit_source_records(e, LOG_USE_REMOVE, &r, 1, &entry);
@@ -208,8 +204,6 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
 
 enum err engine_source_withdraw(struct engine *e, int64_t now, struct span name,
                                 const struct act *act, uint64_t *ret_count) {
-    if (!log_allows_format(e->log, 4))
-        return ERR_OLD_NODE;
     const struct queue *q = queue_by_name(&e->st, name);
     struct audit_entry entry = audit_entry_of(now, name, act, "withdrew unsent letters");
     entry.count = q ? q->unsent : 0;
