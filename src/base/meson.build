@@ -28,6 +28,7 @@ core_sources += files(
   'hmac.c',
   'json_edit.c',
   'json_merge.c',
+  'long_option.c',
   'loaded_code.c',
   'log_line.c',
   'log_output.c',

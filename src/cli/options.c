@@ -3,13 +3,13 @@
 #include "base/guess.h"
 #include "base/help_text.h"
 #include "base/limits.h"
+#include "base/long_option.h"
 #include "base/value_example.h"
 #include "cli/input.h"
 #include "cli/settings.h"
 #include "cli/text.h"
 
 #include <assert.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -53,11 +53,7 @@ static void common_specs(struct cli *cli, bool *is_help,
          .text = &cli->format_name,
          .choices = formats,
          .help = "table, json or ndjson (NIXIE_OUTPUT; default: table on a terminal, else ndjson)"},
-        {.name = "json",
-         .text = &cli->format_name,
-         .is = "json",
-         .is_whole = true,
-         .help = "same as -o json"},
+        {.name = "json", .text = &cli->format_name, .is = "json", .help = "same as -o json"},
         {.name = "timeout",
          .value = "S",
          .seconds = &cli->timeout_s,
@@ -169,37 +165,26 @@ struct getopt_tables {
     char shorts[3 + 2 * OPTION_SPECS_MAX];
 };
 
-/* "--NAME" stands there, or "--NAME=...", so that getopt must know it. */
-static bool is_among(const char *name, char **argv) {
-    for (; *argv != NULL; argv++) {
-        if (strncmp(*argv, "--", 2) == 0 &&
-            span_equal_str(span_of(*argv + 2, strcspn(*argv + 2, "=")), name))
-            return true;
-    }
-    return false;
-}
-
 static void build_tables(const struct option_spec *specs, size_t n, bool stop_at_argument,
-                         char **argv, struct getopt_tables *t) {
-    size_t s = 0, l = 0;
+                         struct getopt_tables *t) {
+    size_t s = 0;
     if (stop_at_argument)
         t->shorts[s++] = '+';
     t->shorts[s++] = ':';
     for (size_t i = 0; i < n; i++) {
         bool has_value = option_has_value(&specs[i]);
-        if (!specs[i].is_whole || is_among(specs[i].name, argv))
-            t->longs[l++] = (struct option){
-                .name = specs[i].name,
-                .has_arg = has_value ? required_argument : no_argument,
-                .val = specs[i].letter != 0 ? specs[i].letter : FIRST_LONG_ONLY + (int)i,
-            };
+        t->longs[i] = (struct option){
+            .name = specs[i].name,
+            .has_arg = has_value ? required_argument : no_argument,
+            .val = specs[i].letter != 0 ? specs[i].letter : FIRST_LONG_ONLY + (int)i,
+        };
         if (specs[i].letter != 0) {
             t->shorts[s++] = specs[i].letter;
             if (has_value)
                 t->shorts[s++] = ':';
         }
     }
-    t->longs[l] = (struct option){.name = NULL};
+    t->longs[n] = (struct option){.name = NULL};
     t->shorts[s] = '\0';
 }
 
@@ -212,23 +197,14 @@ static const struct option_spec *spec_of(const struct option_spec *specs, size_t
     return NULL;
 }
 
-/* A long option that is none, or the beginning of several. */
 static int bad_long_option(const struct cli *cli, const struct option_spec *specs, size_t n,
                            const char *arg, const char *hint) {
     char typed[OPTION_BYTES_MAX];
     (void)snprintf(typed, sizeof typed, "%.*s", (int)strcspn(arg + 2, "="), arg + 2);
-    const char *first = NULL, *second = NULL;
     struct guess guess;
     guess_begin(&guess, typed);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n; i++)
         guess_add(&guess, specs[i].name);
-        if (typed[0] == '\0' || strncmp(specs[i].name, typed, strlen(typed)) != 0)
-            continue;
-        second = second == NULL && first != NULL ? specs[i].name : second;
-        first = first == NULL ? specs[i].name : first;
-    }
-    if (second != NULL)
-        return cli_usage_error(cli, "--%s: could be --%s or --%s", typed, first, second);
     const char *best = guess_best(&guess);
     if (best != NULL)
         return cli_usage_error(cli, "--%s: no such option; did you mean --%s?", typed, best);
@@ -259,11 +235,11 @@ static int bad_option(const struct cli *cli, const struct option_spec *specs, si
 static int parse(struct cli *cli, const struct option_spec *specs, size_t n, bool stop_at_argument,
                  int argc, char **argv) {
     struct getopt_tables tables;
-    build_tables(specs, n, stop_at_argument, argv, &tables);
+    build_tables(specs, n, stop_at_argument, &tables);
     opterr = 0;
     optind = 0; /* glibc: start anew */
     for (;;) {
-        int c = getopt_long(argc, argv, tables.shorts, tables.longs, NULL);
+        int c = long_option_next(argc, argv, tables.shorts, tables.longs);
         if (c == -1)
             return -1;
         if (c == '?' || c == ':')

@@ -1,5 +1,5 @@
 /* Options: one table a command gives its parsing, its help, and whatever else lists them. GNU rules:
- * options may stand before or after arguments, "--" ends them. One thread. */
+ * options may stand before or after arguments, "--" ends them. Names cannot be abbreviated. One thread. */
 #pragma once
 
 #include "base/limits.h"
@@ -31,8 +31,6 @@ struct option_spec {
     const char *const *choices; /* of a text: what it may be, ended by NULL; NULL: anything */
     const char *(*resolve_alias)(const char *text); /* to one of the choices; NULL: no aliases */
     struct option_list *list;
-    /* Only the whole name stands for it: it came after others whose abbreviations scripts may use. */
-    bool is_whole;
 };
 
 static inline bool option_has_value(const struct option_spec *spec) {

@@ -2,13 +2,13 @@
 
 #include "base/encoding.h"
 #include "base/guess.h"
+#include "base/long_option.h"
 #include "base/mem.h"
 #include "base/settings_file.h"
 
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -242,18 +242,16 @@ static bool refuse_option(const struct settings *s, const char *argument, struct
 
 static bool read_options(struct settings *s, int argc, char **argv, struct trouble *t) {
     enum { FIRST = 256 }; /* beyond the letters */
-    struct option options[SETTINGS_MAX + 2] = {0};
+    struct option options[SETTINGS_MAX + 1] = {0};
     for (size_t i = 0; i < s->row_count; i++) {
         const struct setting *setting = s->rows[i].setting;
         options[i] = (struct option){.name = setting->name,
                                      .has_arg = setting->value ? required_argument : no_argument,
                                      .val = FIRST + (int)i};
     }
-    /* This abbreviation of --help was unique before --heartbeat. */
-    options[s->row_count] = (struct option){.name = "he", .val = 'h'};
     optind = 0; /* glibc: start anew */
     opterr = 0;
-    for (int found; (found = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
+    for (int found; (found = long_option_next(argc, argv, "h", options)) != -1;) {
         if (found == '?')
             return refuse_option(s, argv[optind - 1], t);
         const struct settings_row *row = found == 'h' ? NULL : &s->rows[found - FIRST];

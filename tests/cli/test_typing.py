@@ -29,7 +29,13 @@ def test_no_guess_where_nothing_is_near():
     (["ls", "q", "--stauts", "dead"], "--stauts: no such option; did you mean --status?"),
     (["ls", "q", "--stauts=dead"], "--stauts: no such option; did you mean --status?"),
     (["--sever", "x", "ls", "q"], "--sever: no such option; did you mean --server?"),
-    (["ls", "q", "--s", "dead"], "--s: could be --status or --server"),
+    (["ls", "q", "--s", "dead"], "--s: no such option"),
+    (["ls", "q", "--stat", "dead"], "--stat: no such option; did you mean --status?"),
+    (["ls", "q", "--stat=dead"], "--stat: no such option; did you mean --status?"),
+    (["ls", "q", "--stat"], "--stat: no such option; did you mean --status?"),
+    (["ls", "-qn1", "q", "-", "--al"], "--al: no such option; did you mean --all?"),
+    (["ls", "--hel"], "--hel: no such option; did you mean --help?"),
+    (["--vers"], "--vers: no such option; did you mean --version?"),
     (["ls", "q", "--all=1"], "--all=1: takes no value"),
     (["ls", "q", "--json=1"], "--json=1: takes no value"),
 ])
@@ -111,17 +117,25 @@ def test_json(cli):
     assert cli.run("ls", cli.queue, "--json", "-o", "ndjson").stdout == cli.run("ls", cli.queue, "-o", "ndjson").stdout
 
 
-def test_abbreviations_of_old_options_stay(cli):
-    """--j was --jobs before there was --json."""
-    assert cli.work_all("--j", "2", "--", "cat").code == 0
-    assert "--follow needs a folder" in cli.run("backup", "-", "--foll").stderr
+def test_a_value_or_an_argument_may_look_like_an_abbreviation(cli):
+    [message] = cli.ok("enqueue", cli.queue, "--key", "--prio", "--", "--del")
+    assert [cli.message(message["id"])[name] for name in ("key", "payload")] == ["--prio", "--del"]
 
 
-def test_abbreviations_of_init_and_serve_stay(cli, tmp_path):
-    """They were unique before --heartbeat and --cluster."""
-    assert [cli.run(command, "--he").returncode for command in ("init", "serve")] == [0, 0]
-    assert cli.run("init", tmp_path / "site", "--c", "json:http://127.0.0.1:9/").returncode == 0
-    assert "chat = json:http://127.0.0.1:9/" in (tmp_path / "site/nixie.conf").read_text()
+@pytest.mark.parametrize("args, said", [
+    ("serve --check --he", "--he: unknown option"),
+    ("serve --check --durab none", "did you mean --durability?"),
+    ("serve --check --token-f=secret", "--token-f: unknown option"),
+    ("init DIR --he", "--he: unknown option"),
+    ("init DIR --c json:http://127.0.0.1:9/", "--c: unknown option"),
+    ("init DIR --page=secret", "--page: unknown option"),
+    ("restore DIR DIR --repl", "--repl"),
+    ("cluster leave DIR --dry", "--dry"),
+])
+def test_the_server_and_its_offline_commands_refuse_abbreviations(tmp_path, args, said):
+    done = run(*(tmp_path / "site" if arg == "DIR" else arg for arg in args.split()))
+    assert done.returncode == 2 and said in done.stderr and "secret" not in done.stderr, done.stderr
+    assert not (tmp_path / "site").exists()
 
 
 # -- values ---------------------------------------------------------------------------------------------------------------

@@ -16,13 +16,13 @@
 #include "app/serve.h"
 #include "app/switchover.h"
 #include "base/help_text.h"
+#include "base/long_option.h"
 #include "base/random_text.h"
 #include "base/setting.h"
 #include "net/tls.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -106,12 +106,9 @@ static bool read_arguments(struct init *n, int argc, char **argv) {
         {"kafka-properties", required_argument, NULL, FIRST_TEXT + 9},
         {"system", no_argument, NULL, 's'},
         {"help", no_argument, NULL, 'h'},
-        /* These abbreviations were unique in release 0.10. */
-        {"c", required_argument, NULL, FIRST_TEXT + 1},
-        {"he", no_argument, NULL, 'h'},
         {0}};
     opterr = 0;
-    for (int found; (found = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
+    for (int found; (found = long_option_next(argc, argv, "h", options)) != -1;) {
         n->asks_for_help |= found == 'h';
         n->setup.is_system |= found == 's';
         if (found == '?') /* what follows = may be a secret */

@@ -74,7 +74,6 @@ static const struct option_spec options[] = {
     {.name = "then",
      .value = "COMMAND",
      .list = &then_commands,
-     .is_whole = true,
      .help =
          "run this shell command after the copy, with the folder in $BACKUP_DIR; the backup succeeds only if it does"},
     {.name = "follow",
@@ -86,12 +85,10 @@ static const struct option_spec options[] = {
      .help = "list the backups in the folder instead of creating one"},
     {.name = "followers",
      .flag = &lists_followers,
-     .is_whole = true,
      .help = "list the server's followers and their last successes"},
     {.name = "retire",
      .value = "NAME",
      .text = &retired,
-     .is_whole = true,
      .help =
          "stop expecting a follower that was removed; with the name upload, stop expecting backups with --then"},
     OPTION_END,

@@ -18,7 +18,6 @@ static const struct option_spec options[] = {
      .seconds = &hold_seconds,
      .min = 1,
      .max = 3600,
-     .is_whole = true,
      .help = "keep the page open this long, so that the pager has time to call somebody"},
     OPTION_END,
 };

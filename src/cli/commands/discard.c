@@ -230,11 +230,7 @@ static int cancel_by_uid(const struct cli *cli, char **args) {
 }
 
 static const struct option_spec cancel_options[] = {
-    {.name = "uid",
-     .value = "UID",
-     .text = &uid,
-     .is_whole = true,
-     .help = "select the message by its uid"},
+    {.name = "uid", .value = "UID", .text = &uid, .help = "select the message by its uid"},
     OPTION_WHY,
     OPTION_FILTER,
     BULK_OPTIONS(bulk, "select all pending messages in the queue"),
@@ -279,7 +275,6 @@ static const struct option_spec undiscard_options[] = {
      .help = "restore the dead letters discarded by job N, instead of listing ids"},
     {.name = "policy",
      .flag = &is_by_policy,
-     .is_whole = true,
      .help = "restore all messages that policy changes have discarded; correct the policy first"},
     OPTION_REASON(&bulk.reason),
     OPTION_END,

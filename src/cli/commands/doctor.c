@@ -338,11 +338,9 @@ static const struct option_spec options[] = {
      .help = "check a policy file for nixie apply offline (-: standard input)"},
     {.name = "all",
      .flag = &lists_all,
-     .is_whole = true,
      .help = "in a table, list each queue instead of one entry for a shared finding"},
     {.name = "strict",
      .flag = &is_strict,
-     .is_whole = true,
      .help = "also exit with status 10 for advice (severity info)"},
     OPTION_END,
 };

@@ -413,7 +413,6 @@ static const struct option_spec options[] = {
     OPTION_TOPIC(&given.topic),
     {.name = "dry-run",
      .flag = &given.is_dry_run,
-     .is_whole = true,
      .help = "print the check of the destination, and send nothing"},
     OPTION_REASON(&given.reason),
     OPTION_YES(&given.is_sure),

@@ -426,7 +426,6 @@ static const struct option_spec options[] = {
     {.name = "uid",
      .value = "UID",
      .text = &given.uid,
-     .is_whole = true,
      .help = "your address for the message, for nixie outcome and nixie cancel --uid"},
     {.name = "message-id",
      .value = "ID",

@@ -186,7 +186,7 @@ int help_print(struct cli *cli, const char *name) {
 static bool lists_all;
 
 static const struct option_spec help_options[] = {
-    {.name = "all", .flag = &lists_all, .is_whole = true, .help = "list all commands"},
+    {.name = "all", .flag = &lists_all, .help = "list all commands"},
     OPTION_END,
 };
 

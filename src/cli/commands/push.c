@@ -17,7 +17,6 @@ static const char *secret_name, *reason;
 static const struct option_spec options[] = {
     {.name = "external",
      .flag = &is_external,
-     .is_whole = true,
      .help = "the endpoint is somebody else's: its incidents go to the chat instead of the pager"},
     {.name = "test",
      .flag = &is_test,

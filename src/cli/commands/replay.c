@@ -123,7 +123,6 @@ static const struct option_spec options[] = {
     OPTION_TOPIC(&given.topic),
     {.name = "dry-run",
      .flag = &given.is_dry_run,
-     .is_whole = true,
      .help = "print the check of the destination, by default as JSON, and send nothing"},
     OPTION_REASON(&given.reason),
     OPTION_END,

@@ -68,7 +68,6 @@ static const struct option_spec succeed_options[] = {
      .value = "TEXT",
      .text = &given.result,
      .max = LIMIT_RESULT,
-     .is_whole = true,
      .help = "store a result, for nixie outcome"},
     OPTION_LEASE,
     OPTION_END,

@@ -17,7 +17,6 @@ int send_check_report_refusal(const struct cli *cli, const char *queue);
 #define OPTION_TOPIC(to)                                                                           \
     {                                                                                              \
         .name = "topic", .value = "TOPIC", .text = (to), .max = LIMIT_QUEUE_NAME,                  \
-        .is_whole = true,                                                                          \
         .help = "for a source's dead letters: the broker's topic (default: where each failed)"     \
     }
 
