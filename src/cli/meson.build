@@ -138,7 +138,6 @@ core_sources += files(
   'shared/verb.c',
   'shared/yaml.c',
   'transfer/carried.c',
-  'transfer/downgrade.c',
   'transfer/letters_file.c',
   'transfer/servicebus_admin.c',
   'transfer/servicebus_config.c',

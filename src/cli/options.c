@@ -280,8 +280,6 @@ static int check_arguments(const struct cli *cli, char **args, int n) {
 
 /* "must be red, green or blue" */
 static int check_choice(const struct cli *cli, const struct option_spec *spec) {
-    if (spec->resolve_alias != NULL)
-        *spec->text = spec->resolve_alias(*spec->text);
     size_t n = 0;
     for (; spec->choices[n] != NULL; n++) {
         if (strcmp(*spec->text, spec->choices[n]) == 0)

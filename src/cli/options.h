@@ -29,7 +29,6 @@ struct option_spec {
     /* Of a number or seconds. A text must be UTF-8 of at most max bytes; 0: it may be any bytes. */
     int64_t min, max;
     const char *const *choices; /* of a text: what it may be, ended by NULL; NULL: anything */
-    const char *(*resolve_alias)(const char *text); /* to one of the choices; NULL: no aliases */
     struct option_list *list;
 };
 

@@ -204,8 +204,7 @@ def test_a_failed_export_leaves_no_file(tmp_path):
     assert status("q", folder) == 1 and not list(tmp_path.glob("export*"))
 
 
-@pytest.mark.parametrize("args", ["--from x", "q error:x --from x", "q --from x --sent", "q --from x --state gone", "q --state dead",
-                                  "q --release 1"])
+@pytest.mark.parametrize("args", ["--from x", "q error:x --from x", "q --from x --sent", "q --from x --state gone", "q --state dead"])
 def test_wrong_usage(args):
     assert run("export", *args.split(), env=NO_SERVER).returncode == 2
 

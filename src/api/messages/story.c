@@ -87,7 +87,7 @@ static void put_who(const struct story *s, const struct history_entry *entry) {
     view_text_if_any(s->w, "worker_version", version);
 }
 
-/* An export has only the excuse. The rest follows from it, and earlier releases would refuse to import it. */
+/* An export has only the excuse. The rest follows from it. */
 static void put_counted(const struct story *s, const struct history_entry *entry) {
     const bool is_free = entry->excuse != EXCUSE_NONE, is_export = s->flags & VIEW_EXACT;
     if ((is_free || entry->is_counted) && !is_export)

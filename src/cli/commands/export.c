@@ -9,7 +9,6 @@
 #include "cli/shared/spool.h"
 #include "cli/shared/ticker.h"
 #include "cli/text.h"
-#include "cli/transfer/downgrade.h"
 #include "cli/transfer/letters_file.h"
 #include "cli/when.h"
 #include "model/message.h"
@@ -26,12 +25,10 @@ enum { PATH_BYTES = 4096 };
 
 struct export {
     bool has_masked, is_sent;
-    const char *from;    /* a backup; NULL: the server */
-    const char *release; /* one of release_names; NULL: this one */
+    const char *from; /* a backup; NULL: the server */
     struct option_list states;
-    uint64_t downgraded; /* letters that lost metadata for the sake of that release */
-    bool has_omissions;  /* damaged messages or parked keys, which were reported */
-    int64_t in_flight;   /* letters that consumers held when the export began */
+    bool has_omissions; /* damaged messages or parked keys, which were reported */
+    int64_t in_flight;  /* letters that consumers held when the export began */
     struct subject subject;
     const char *to;        /* NULL: standard output */
     char part[PATH_BYTES]; /* the file's name until it is whole */
@@ -132,20 +129,10 @@ static int write_line(const struct cli *cli, struct export *e, struct span json)
     return is_written ? -1 : fail_file(cli, e);
 }
 
-static enum release release_of(const char *name) {
-    enum release release = 0;
-    while (strcmp(release_names[release], name) != 0)
-        release++;
-    return release;
-}
-
 static int write_letter(const struct cli *cli, struct export *e, const struct json *letter) {
     struct buf json;
     buf_init(&json, TEXT_BYTES_MAX);
-    if (e->release != NULL)
-        e->downgraded += downgrade_letter(letter, release_of(e->release), &json);
-    else
-        json_dump_exact(letter, &json);
+    json_dump_exact(letter, &json);
     int code = write_line(cli, e, buf_span(&json));
     buf_release(&json);
     return code;
@@ -350,11 +337,6 @@ static void say_exported(const struct cli *cli, const struct export *e) {
             cli,
             "warning: the export omits letters while consumers of the dead-letter queue hold them; they held %lld at its start",
             (long long)e->in_flight);
-    if (e->downgraded > 0)
-        cli_error(
-            cli,
-            "warning: letters without a key, header or property that release %s cannot store: %llu",
-            e->release, (unsigned long long)e->downgraded);
     buf_release(&text);
 }
 
@@ -372,8 +354,7 @@ static int run(struct remote *r, struct export *e) {
     if (code >= 0)
         return code;
     say_exported(r->cli, e);
-    const bool is_partial =
-        e->has_omissions || e->has_masked || e->in_flight > 0 || e->downgraded > 0;
+    const bool is_partial = e->has_omissions || e->has_masked || e->in_flight > 0;
     return is_partial ? CLI_PARTLY : CLI_DONE;
 }
 
@@ -397,20 +378,14 @@ static const struct option_spec options[] = {
      .value = "STATE",
      .list = &given.states,
      .help = "with --from, export this state instead, such as succeeded (repeatable)"},
-    {.name = "release",
-     .value = "VERSION",
-     .text = &given.release,
-     .choices = release_names,
-     .resolve_alias = release_name_of_commit,
-     .help = "write a file for an earlier release: 0.1 to 0.11"},
     OPTION_END,
 };
 
 /* Unlike subject_read, this never asks a server whether an argument is a queue. */
 static int read_backup_subject(const struct cli *cli, char **args) {
     const char *name = queue != NULL ? queue : args[0];
-    if (given.is_sent || given.release != NULL || (name != NULL && args[queue == NULL] != NULL))
-        return cli_usage_error(cli, "--from takes no filter, --sent or --release");
+    if (given.is_sent || (name != NULL && args[queue == NULL] != NULL))
+        return cli_usage_error(cli, "--from takes no filter or --sent");
     if (selected_states(&given.states) == 0)
         return cli_usage_error(
             cli, "--state: must be pending, processing, parked, dead, succeeded or discarded");

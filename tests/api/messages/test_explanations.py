@@ -66,13 +66,13 @@ def test_an_export_keeps_the_marks(world, start):
     assert failures(other.client.queue(queue.name), message) == FREE_COUNTED_FREE_COUNTED
 
 
-@pytest.mark.parametrize("release", ["0.3", "0.6"])
-def test_without_marks_no_failure_is_said_to_have_counted(world, start, release):
+def test_without_marks_no_failure_is_said_to_have_counted(world, start):
     queue, message = die_after_free_failures(world)
-    text = nixie(world, "export", queue.name, "--release", release).stdout
-    assert "excuse" not in text and "counted" not in text
+    letter = json.loads(nixie(world, "export", queue.name).stdout.splitlines()[-1])
+    for line in letter["attempts"]:
+        line.pop("excuse", None)
     other = World(start())
-    other.client.take_in(queue.name, [json.loads(text.splitlines()[-1])])
+    other.client.take_in(queue.name, [letter])
     assert failures(other.client.queue(queue.name), message) == [(n, None, None) for n in (1, 2, 3, 4)]
 
 

@@ -163,13 +163,12 @@ def cli(server, *args):
 
 
 @pytest.mark.parametrize("name", ["dead", "moved"])
-@pytest.mark.parametrize("options, own", [((), OWN), (("--release", "0.11"), INHERITED), (("--release", "0.5"), INHERITED)])
-def test_an_export_of_letters_keeps_it_unless_it_is_for_an_earlier_release(stored, start, tmp_path, name, options, own):
+def test_an_export_of_letters_keeps_it(stored, start, tmp_path, name):
     file, target = tmp_path / "letters.ndjson", start(test_clock=False)
-    cli(stored, "export", name, "--to", file, *options)
-    assert (FLAG in file.read_text()) == (own == OWN)
+    cli(stored, "export", name, "--to", file)
+    assert FLAG in file.read_text()
     cli(target, "import", file, "--yes")
-    assert limits(Client(target).queue(name)) == {"own": own, "inherited": INHERITED}
+    assert limits(Client(target).queue(name)) == {"own": OWN, "inherited": INHERITED}
 
 
 def test_an_export_from_a_backup_keeps_it(stored, start, tmp_path):
