@@ -135,7 +135,7 @@ class Fake:
             def answer(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
                 body = json.loads(body) if body else None
-                if self.path == "/presence":  # as a server of release 0.6 does
+                if self.path == "/presence":
                     return self.send_error(404)
                 fake.requests.append((self.command, self.path, body, dict(self.headers)))
                 answer = reply(self.command, self.path, body)

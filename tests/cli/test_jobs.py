@@ -198,7 +198,7 @@ def test_a_job_that_is_forgotten(fake):
 def test_no_control_character_reaches_a_terminal(fake):
     job = {"id": 7, "kind": "redrive", "state": EVIL, "queue": EVIL, "to": EVIL, "filter": EVIL, "name": EVIL, "actor": EVIL,
            "reason": EVIL, "selected": 3, "remaining": 2, "skipped": 1, "skipped_by": {EVIL.replace("\0", ""): 1}, "rate": EVIL,
-           "sample": 10, "stop_if": EVIL, "stop_reason": EVIL, "created_at": EVIL, "complete": False, "why": EVIL, "new_since": EVIL,
+           "sample": 10, "stop_if": EVIL, "stop_reason": EVIL, "created_at": EVIL, "why": EVIL, "new_since": EVIL,
            "warnings": [{"code": EVIL, "message": EVIL}],
            "examples": [{"id": 1, "before": {"headers": {"a": EVIL}, "payload": EVIL}, "after": {"headers": {"a": 1}, "payload": "x"}},
                         {"id": 2, "error": EVIL}]}

@@ -75,7 +75,8 @@ def test_an_import_counts_the_removals_of_its_policies(cli):
     cli.ok("policy", "delete", "imported")
 
 
-def test_no_undo_is_promised_for_an_older_server(fake):
-    old = fake(lambda _, path, __: (422, {}) if "removals" in path else (200, {"discards": 437}))
-    done = old.cli.run("queues", "orders", "--set", "retention.dead_seconds=14", "--yes")
-    assert done.returncode == 0 and "permanently deletes 437 dead letters" in done.stderr and "undiscard" not in done.stderr
+def test_a_change_without_a_preview_needs_yes(fake):
+    refusal = {"title": "invalid fields", "status": 422, "errors": [{"field": "removals", "message": "is not recognized"}]}
+    server = fake(lambda _, path, __: (422, refusal) if "removals" in path else (200, {}))
+    assert "does not say which messages" in server.cli.fails(2, "queues", "orders", "--set", "retention.dead_seconds=14")
+    assert len(server.requests) == 1

@@ -129,7 +129,7 @@ def test_an_inexact_plan_is_not_offered_for_confirmation(fake):
             "sample": 10, "stop_if": 0.2, "complete": False, "dry_run": True, "warnings": [], "to": "other"}
     f = fake(lambda *_: (200, plan))
     terminal = Terminal(f.cli, "redrive", "q", "payload.a:1")
-    terminal.until("no exact number to confirm")
+    terminal.until("did not count all matches")
     assert terminal.end()[0] == 1 and "[y/N]" not in terminal.text
 
 

@@ -256,22 +256,20 @@ def test_a_stop_that_ends_in_a_kill_is_no_failure(cli):
     assert cli.message(id)["retry_count"] == 0 and cli.events(id) == ["claimed", "released"]
 
 
-def test_a_server_that_cannot_be_told_of_a_stop(fake):
-    """One of an earlier version: it refuses what it does not know, and renewals go on."""
+def test_a_release_is_repeated_without_the_member_that_the_previous_release_refuses(fake):
     said = []
 
     def reply(method, path, body):
         said.extend(body["items"])
-        if any("stopping" in item for item in body["items"]):
+        if any(item["action"] == "release" and "stopping" in item for item in body["items"]):
             return 422, {"title": "invalid fields", "status": 422}
         messages = [{"id": 1, "lease": "1-1", "payload": "", "attempt": 1}] if "claim" in body and len(said) == 0 else []
-        return 200, {"results": [{"id": item["id"], "status": "processing"} for item in body["items"]], "messages": messages}
-    f = fake(reply)
-    worker = f.cli.work("--", "sh", "-c", "echo; sleep 1.5")
+        return 200, {"results": [{"id": item["id"], "status": "pending"} for item in body["items"]], "messages": messages}
+    worker = fake(reply).cli.work("--grace", "1", "--", "sh", "-c", "echo; exec sleep 300")
     wait_until(worker.stdout)
     assert worker.stop() == 0
-    assert [item.get("stopping") for item in said if item["action"] == "extend"][:2] == [True, None]
-    assert said[-1]["action"] == "succeed" and "1 succeeded" in worker.stderr()
+    assert [item.get("stopping") for item in said if item["action"] == "release"] == [True, None]
+    assert "1 released" in worker.stderr()
 
 
 def test_a_command_that_never_started_uses_no_delivery(cli, script):
@@ -293,15 +291,12 @@ def test_a_command_that_a_stop_has_terminated_uses_a_delivery(cli):
     assert cli.status(id) == "dead"
 
 
-@pytest.mark.parametrize("is_old_server", [False, True])
-def test_a_message_that_arrives_after_the_stop_is_released_as_unstarted(fake, is_old_server):
+def test_a_message_that_arrives_after_the_stop_is_released_as_unstarted(fake):
     """The reply to the last claim comes only when the worker asks for it again."""
     has_polled, releases = threading.Event(), []
 
     def reply(method, path, body):
         releases.extend(body["items"])
-        if is_old_server and any("unstarted" in item for item in body["items"]):
-            return 422, {"title": "invalid fields", "status": 422}
         results = [{"id": item["id"], "status": "pending"} for item in body["items"]]
         if "claim" in body:
             has_polled.set()
@@ -311,7 +306,7 @@ def test_a_message_that_arrives_after_the_stop_is_released_as_unstarted(fake, is
     worker = fake(reply).cli.work("--", "echo", "ran")
     wait_until(has_polled.is_set)
     assert worker.stop() == 0
-    assert [(item["action"], item.get("unstarted")) for item in releases] == [("release", True)] + [("release", None)] * is_old_server
+    assert [(item["action"], item.get("unstarted")) for item in releases] == [("release", True)]
     assert worker.stdout() == "" and "1 released" in worker.stderr()
 
 

@@ -206,7 +206,7 @@ static int begin_first_backup(struct folder *f) {
     if (backup_manifest_read(f->dir, MANIFEST_PART, &other) == 0 && other.log_id == log->log_id &&
         other.generation == log->generation) {
         f->is_same_history = true;
-        f->owns_leftovers = log->log_id != 0;
+        f->owns_leftovers = true;
         return -1;
     }
     const struct frame_anchor anchor =
@@ -230,7 +230,7 @@ static int check_lineage(struct folder *f) {
     f->owns_leftovers = old->log_id != 0 && old->log_id == log->log_id;
     if (old->last_segment < log->first_segment)
         return -1;
-    if (old->log_id != 0 && log->log_id != 0 && old->log_id != log->log_id)
+    if (old->log_id != 0 && old->log_id != log->log_id)
         return folder_refuse_other_log(f);
     return require_frame(f, old->anchor, old->id);
 }

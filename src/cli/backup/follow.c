@@ -243,7 +243,7 @@ static int announce(struct follower *w) {
     identify(&w->folder, &w->source->follower);
     w->is_first_copy = b->last_segment == 0;
     const int code = describe(w);
-    if (code == -1 && !w->source->server_lacks_names &&
+    if (code == -1 &&
         (w->is_first_copy || (b->log_id == log->log_id && b->generation == log->generation)))
         source_report_progress(w->source, b);
     return code;
@@ -255,10 +255,6 @@ static int copy_all(struct follower *w) {
     int code = folder_copy(&w->folder);
     verifier_free(s->verifier);
     s->verifier = NULL;
-    if (code < 0 && w->folder.previous.log_id == 0) {
-        cli_error(s->cli, "--follow needs a server of release 0.3 or later");
-        return CLI_USAGE;
-    }
     w->needs_copy = code >= 0;
     w->is_first_copy &= code >= 0;
     w->recorded_at = 0;

@@ -111,7 +111,7 @@ int backup_list_followers(const struct cli *cli) {
         return code;
     const struct json *followers = json_get(r->reply, "followers");
     if (!json_is(followers, JSON_ARRAY)) {
-        cli_error(cli, "the server is too old to list its followers");
+        cli_error(cli, "the server's reply has no list of followers");
         return CLI_FAILED;
     }
     struct out o;

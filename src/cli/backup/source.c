@@ -9,7 +9,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { MEGABYTE = 1000 * 1000, PROBLEM_BYTES_MAX = 64 * 1024, UNPINNED_ATTEMPTS_MAX = 3 };
+enum { MEGABYTE = 1000 * 1000, PROBLEM_BYTES_MAX = 64 * 1024 };
 enum { PINNED_AHEAD_MIN = 4 }; /* segments */
 
 void source_init(struct source *s, const struct cli *cli) {
@@ -202,10 +202,7 @@ static int describe_again(const struct source *s, struct backup *ret) {
 }
 
 int source_describe(struct source *s) {
-    const int code = describe(s, &s->log);
-    if (code == -1)
-        s->server_lacks_names = json_get(s->cli->remote->reply, "followers") == NULL;
-    return code;
+    return describe(s, &s->log);
 }
 
 int source_confirm(const struct source *s) {
@@ -213,44 +210,35 @@ int source_confirm(const struct source *s) {
     return describe_again(s, &latest);
 }
 
-static int report_compacted(const struct source *s, const struct buf *cause) {
-    cli_error(s->cli,
-              "the backup was slower than the server's compaction (%.*s); no backup was made, and "
-              "earlier backups are unchanged",
-              (int)cause->n, (const char *)cause->p);
-    return CLI_FAILED;
-}
-
-/* After SOURCE_COMPACTED: returns -1 if the backup continues with a newer snapshot. */
-static int restart(struct source *s, unsigned attempt) {
+/* After SOURCE_COMPACTED, which the pin should have prevented. */
+static int report_missing_segment(const struct source *s) {
     struct backup latest;
     struct buf cause;
     buf_init(&cause, SIZE_MAX);
     remote_explain(s->cli->remote, &cause);
-    int code = describe_again(s, &latest);
-    if (code < 0 && latest.first_segment <= s->log.first_segment) {
+    const int code = describe_again(s, &latest);
+    if (code < 0 && latest.first_segment <= s->log.first_segment)
         cli_error(s->cli, "the server has lost a segment of its log");
-        code = CLI_FAILED;
-    } else if (code < 0 && (!s->server_lacks_pins || attempt == UNPINNED_ATTEMPTS_MAX)) {
-        code = report_compacted(s, &cause);
-    } else if (code < 0) {
-        s->log = latest;
-    }
+    else if (code < 0)
+        cli_error(
+            s->cli,
+            "the backup was slower than the server's compaction (%.*s); no backup was made, and "
+            "earlier backups are unchanged",
+            (int)cause.n, (const char *)cause.p);
     buf_release(&cause);
-    return code;
+    return code < 0 ? CLI_FAILED : code;
 }
 
 static int copy_snapshot(struct source *s, int (*copy)(void *ctx), void *ctx) {
     int code = source_describe(s);
-    for (unsigned attempt = 1; code < 0; attempt++) {
-        verifier_free(s->verifier);
-        s->verifier = verifier_new(&s->log);
-        s->verifier->accepts_newer = true;
-        code = copy(ctx);
-        if (code != SOURCE_COMPACTED)
-            break;
-        code = restart(s, attempt);
-    }
+    if (code >= 0)
+        return code;
+    verifier_free(s->verifier);
+    s->verifier = verifier_new(&s->log);
+    s->verifier->accepts_newer = true;
+    code = copy(ctx);
+    if (code == SOURCE_COMPACTED)
+        return report_missing_segment(s);
     return code < 0 ? source_confirm(s) : code;
 }
 
@@ -268,8 +256,7 @@ static int pin_all(struct source *s) {
     struct remote *r = begin_pin(s);
     buf_add_str(&r->body, "{}");
     remote_run(r, "PUT", 0);
-    s->server_lacks_pins = r->status == 404;
-    return s->server_lacks_pins ? -1 : remote_check(r, NULL);
+    return remote_check(r, NULL);
 }
 
 /* A follower also needs the segments that are written meanwhile. The limit bounds the space that a dead follower holds. */
@@ -280,8 +267,6 @@ static uint64_t last_pinned(const struct source *s) {
 
 /* A failure shows when a segment is requested. */
 void source_advance(struct source *s, uint64_t number) {
-    if (s->server_lacks_pins)
-        return;
     struct remote *r = begin_pin(s);
     buf_printf(&r->body, "{\"first_segment\":%" PRIu64 ",\"last_segment\":%" PRIu64 "}", number,
                last_pinned(s));
@@ -293,7 +278,7 @@ int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
     if (code >= 0)
         return code;
     code = copy_snapshot(s, copy, ctx);
-    if (!s->server_lacks_pins && code != CLI_UNREACHABLE && (code >= 0 || !s->follows))
+    if (code != CLI_UNREACHABLE && (code >= 0 || !s->follows))
         remote_run(begin_pin(s), "DELETE", 0);
     if (code >= 0)
         return code;
@@ -317,8 +302,8 @@ static struct remote *post_backup(const struct source *s, const struct backup *b
     if (is_audited)
         backup_id_put(&w, "backup_id", b->id);
     body_put_number(&w, "at_ms", b->at);
-    body_put_flag(&w, "follow", s->follows && !(is_audited && s->server_lacks_follow));
-    if (s->follows && !s->server_lacks_names) {
+    body_put_flag(&w, "follow", s->follows);
+    if (s->follows) {
         body_put_text(&w, "follower", s->follower.name);
         backup_id_put(&w, "folder_id", s->follower.folder_id);
     }
@@ -329,31 +314,19 @@ static struct remote *post_backup(const struct source *s, const struct backup *b
     return r;
 }
 
-/* An older server lacks the route, or refuses a member that it does not know. */
-static bool is_report_unsupported(const struct remote *r) {
-    return r->status == 405 || r->status == 422;
-}
-
 int source_announce_upload(struct source *s) {
     const int code = source_describe(s);
     if (code >= 0)
         return code;
     const struct remote *r = post_backup(s, &(struct backup){.log_id = s->log.log_id}, false);
-    if (!is_report_unsupported(r))
-        (void)remote_check(r, "warning: the server did not record that this backup has an upload");
+    (void)remote_check(r, "warning: the server did not record that this backup has an upload");
     return -1;
 }
 
-/* An older server is asked again each time, because it may have been upgraded. */
 void source_report_progress(struct source *s, const struct backup *b) {
     const struct backup report = {.log_id = s->log.log_id, .at = backup_is_verified(b) ? b->at : 0};
-    if (report.at == 0 && s->server_lacks_names)
-        return;
     const struct remote *r = post_backup(s, &report, false);
-    s->server_lacks_follow = is_report_unsupported(r);
-    if (r->status != s->report_status && s->server_lacks_follow)
-        cli_error(s->cli, "warning: the server is too old to show the lag of this backup");
-    else if (r->status != s->report_status && r->status != 0)
+    if (r->status != s->report_status && r->status != 0)
         (void)remote_check(r, "warning: the server does not show the lag of this backup");
     s->report_status = r->status != 0 ? r->status : s->report_status;
 }
@@ -362,14 +335,7 @@ uint64_t source_record(struct source *s, const struct backup *b) {
     if (!backup_is_verified(b))
         return 0;
     const struct remote *r = post_backup(s, b, true);
-    /* The announcement cannot decide this, because a cluster may have had a failover to another release since. */
-    if (s->upload[0] != '\0' && is_report_unsupported(r)) {
-        s->upload[0] = '\0';
-        r = post_backup(s, b, true);
-    }
-    bool is_older_server = r->status == 405;
-    if (is_older_server ||
-        remote_check(r, "the backup is valid, but the server did not record it") >= 0)
+    if (remote_check(r, "the backup is valid, but the server did not record it") >= 0)
         return 0;
     int64_t entry = reply_number(r->reply, "audit_entry", 0);
     return entry > 0 ? (uint64_t)entry : 0;

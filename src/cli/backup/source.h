@@ -19,8 +19,6 @@ struct source {
     uint64_t received;
     uint64_t pin; /* names the segments that the server keeps for this run */
     bool follows; /* the pin outlasts a successful run, and reaches beyond the snapshot */
-    bool server_lacks_pins, server_lacks_follow,
-        server_lacks_names;             /* it is of an earlier release */
     struct follower_entry follower;     /* the name and folder that a follower reports */
     long report_status;                 /* of the last progress report */
     char upload[FOLLOWER_NAME_MAX + 1]; /* the name of a backup with an upload; else empty */
@@ -37,8 +35,7 @@ void source_init(struct source *s, const struct cli *cli);
 void source_release(struct source *s);
 
 /* Takes a snapshot and calls `copy`, which passes all of its segments through the verifier. The server pins
- * them meanwhile. With an earlier release, which cannot, a few newer snapshots are tried after SOURCE_COMPACTED.
- * On success s->log is known to restore, unless the server is newer (backup_is_verified). */
+ * them meanwhile. On success s->log is known to restore, unless the server is newer (backup_is_verified). */
 int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx);
 
 /* Takes a snapshot without pinning it. */

@@ -360,7 +360,7 @@ static int compare_all(struct apply *a) {
             masked_push_url_replace(&r->reply);
         const struct json *present = is_there ? json_get(r->reply, "policy") : NULL;
         errors += masked_values_check(a->cli, &a->file, e, present);
-        if ((code = schedule_pauses_check(a->cli, e, present, a->keeps_omitted)) >= 0)
+        if ((code = schedule_pauses_check(a->cli, e, present)) >= 0)
             return code;
         if (a->keeps_omitted)
             errors += policy_file_keep_omitted(a->cli, &a->file, e, is_there ? r->reply : NULL);

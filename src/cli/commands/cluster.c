@@ -177,10 +177,6 @@ static int remove_node(struct remote *r, const char *node) {
     if (code >= 0)
         return code;
     post_node(r, "/cluster/remove", node);
-    if (span_equal_str(reply_text(r->reply, "title"), "no such route")) {
-        cli_error(r->cli, "the leader is too old to remove a node; upgrade it first");
-        return CLI_FAILED;
-    }
     code = remote_check(r, node);
     return code < 0 ? print(r->cli, r->reply) : code;
 }

@@ -66,7 +66,7 @@ static int build_headers(const struct cli *cli, struct enqueue *e) {
         json_put_string(&w, value);
         buf_release(&name);
     }
-    body_put_text(&w, UID_HEADER, e->uid); /* older servers accept the header, but not the member */
+    body_put_text(&w, UID_HEADER, e->uid);
     json_end(&w, '}');
     return -1;
 }

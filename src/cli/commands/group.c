@@ -58,11 +58,8 @@ static void list_by_prefix(struct remote *r, const char *key, bool with_retrying
  * else the exit code. */
 static int find_by_prefix(struct remote *r, const char *key) {
     list_by_prefix(r, key, false);
-    if (remote_is_success(r) && reply_number(r->reply, "total", -1) == 0) {
+    if (remote_is_success(r) && reply_number(r->reply, "total", -1) == 0)
         list_by_prefix(r, key, true);
-        if (r->status == 422) /* an older server */
-            list_by_prefix(r, key, false);
-    }
     int code = remote_check(r, key);
     if (code >= 0)
         return code;
@@ -97,7 +94,7 @@ static void begin(struct remote *r, const char *key) {
 
 /* -- show ------------------------------------------------------------------------------------ */
 
-/* For a part that the page can do without: the token's role may not cover it, or the server may be older. */
+/* For a part that the page can do without: the token's role may not cover it, or it may not exist. */
 static int take_optional(struct remote *r, const char *key, struct json **ret) {
     remote_run(r, "GET", 0);
     if (r->status == 403 || r->status == 404)
@@ -159,7 +156,7 @@ static int get_comparison(struct remote *r, const char *key, const char *baselin
 
 static int get_recent_comparison(struct remote *r, struct group_page *p) {
     const int code = get_comparison(r, p->key, "earlier", &p->recent_comparison);
-    /* It is missing if there are no earlier letters, and from an older server, which ignores the header. */
+    /* It is missing if there are no earlier letters. */
     if (json_get(p->recent_comparison, "recent_since") == NULL) {
         json_free(p->recent_comparison);
         p->recent_comparison = NULL;

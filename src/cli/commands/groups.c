@@ -159,7 +159,6 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
     return -1;
 }
 
-/* An older server refuses the request, and then there is no note. */
 static void note_failing(struct remote *r, const struct listing *l) {
     remote_begin(r);
     buf_add_str(&r->path, "/groups");

@@ -64,7 +64,7 @@ struct listing {
     const char *queue, *status;
     struct subject subject; /* its filter */
     int64_t limit, offset, after;
-    bool is_all, with_moved;
+    bool is_all;
     bool is_over; /* a search has come to the end */
     struct ticker ticker;
     uint64_t looked_at, unjudged;
@@ -88,7 +88,7 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
         buf_add_str(&r->path, "&status=");
         text_add_segment(l->status, &r->path);
     }
-    if (l->with_moved)
+    if (l->status != NULL && strcmp(l->status, "dead") == 0)
         buf_add_str(&r->path, "&moved=yes");
     if (l->offset > 0)
         buf_printf(&r->path, "&offset=%lld", (long long)l->offset);
@@ -126,18 +126,10 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
     return -1;
 }
 
-/* Older servers have neither the member `dead_letters` nor the parameter `moved`. */
-static bool lists_moved(struct remote *r, const char *queue) {
-    remote_begin_queue(r, queue);
-    remote_run(r, "GET", 0);
-    return json_get(r->reply, "dead_letters") != NULL;
-}
-
 /* A page may end early (it holds much payload): only an empty one is the end. */
 static int list(struct remote *r, struct listing *l) {
     struct out o;
     struct column shown[COLUMNS];
-    l->with_moved = l->status != NULL && strcmp(l->status, "dead") == 0 && lists_moved(r, l->queue);
     choose_columns(l->status, shown);
     out_begin(&o, r->cli, true, shown, COLUMNS);
     int code = -1;

@@ -302,7 +302,7 @@ static void read_drops(const struct json *effective, unsigned targeted, struct p
         !(targeted & 1U << REASON_MAX_LENGTH);
 }
 
-/* Adds the limits and delays that other protocols and pattern policies impose. An older server does not report them. */
+/* Adds the limits and delays that other protocols and pattern policies impose. */
 static void read_effective_policy(struct remote *r, const struct given *g, unsigned attempts,
                                   unsigned targeted, struct plan *plan) {
     struct plan_inputs *in = &plan->in;

@@ -34,12 +34,12 @@ static int count(struct remote *r, struct purge *p, uint64_t *ret) {
     json_end(&w, '}');
     bulk_fetch_plan(r);
     int code = remote_check(r, p->queue);
-    if (code < 0 && p->confirmed == NULL) {
+    if (code < 0)
         code = bulk_require_exact(r->cli, r->reply);
-        p->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
-    }
     if (code >= 0)
         return code;
+    if (p->confirmed == NULL)
+        p->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
     uint64_t selected = job_number(r->reply, "selected");
     *ret = selected - job_number(r->reply, "skipped"); /* those belong to another job */
     p->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);

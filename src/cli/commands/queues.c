@@ -32,14 +32,6 @@ static enum colour colour_of_dead(struct span text) {
     return text.n > 0 && text.p[0] >= '1' && text.p[0] <= '9' ? COLOUR_BAD : COLOUR_NONE;
 }
 
-/* Older servers have no `dead_letters`. */
-static void add_dead(struct out *o, const struct json *queue) {
-    if (json_get(queue, "dead_letters"))
-        out_cell_member(o, queue, "dead_letters");
-    else
-        out_cell_member(o, json_get(queue, "counts"), "dead");
-}
-
 static void add_state(struct out *o, const struct json *queue) {
     out_cell(o, span_str(queue_state(queue)));
 }
@@ -54,7 +46,7 @@ static const struct column columns[] = {
     {.title = "READY", .member = "counts.ready", .is_right = true},
     {.title = "PROCESSING", .member = "counts.processing", .is_right = true, .gives_way = 1},
     {.title = "PARKED", .member = "counts.parked", .is_right = true, .spare = 1},
-    {.title = "DEAD", .cell = add_dead, .colour = colour_of_dead, .is_right = true},
+    {.title = "DEAD", .member = "dead_letters", .colour = colour_of_dead, .is_right = true},
     {.title = "SUCCEEDED", .member = "counts.succeeded", .is_right = true, .gives_way = 3},
     {.title = "BYTES", .member = "bytes", .is_right = true, .spare = 2},
     {.title = "STATE", .cell = add_state, .colour = colour_of_state, .spare = 3},

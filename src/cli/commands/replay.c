@@ -66,7 +66,6 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
     begin_message(r, queue, id);
     write_body(r, true);
     remote_run(r, "POST", SEND_CHECK_WAIT_S);
-    is_fully_checked = r->status == 422; /* an older server */
     if (!remote_is_success(r))
         return;
     /* Only the letters of a source or a dead-letter queue have several destinations. */

@@ -115,39 +115,10 @@ static int confirm(const struct cli *cli, const struct json *plan) {
     return code;
 }
 
-/* Servers up to release 0.6 have no plans. */
-static bool refuses_dry_run(const struct remote *r) {
-    const struct json *errors = r->status == 422 ? member_array(r->reply, "errors") : NULL;
-    for (size_t i = 0; i < json_count(errors); i++)
-        if (span_equal_str(reply_text(json_at(errors, i), "field"), "dry_run"))
-            return true;
-    return false;
-}
-
-/* Returns as show_plan does. */
-static int confirm_without_plan(const struct cli *cli) {
-    const char *option = given.id != NULL         ? "--id"
-                         : !given.discards        ? "a seek without --discard"
-                         : given.snapshot != NULL ? "--snapshot"
-                         : given.is_dry_run       ? "--dry-run"
-                                                  : NULL;
-    if (option != NULL) {
-        cli_error(cli, "the server is too old for %s; upgrade the server", option);
-        return remote_exit_code(cli->remote->status);
-    }
-    cli_note(cli, "the server is too old to show a plan of what this seek discards");
-    return given.is_confirmed
-               ? -1
-               : ask_yes(cli, "Permanently discard the queue's messages from before that "
-                              "time, and deliver the later ones again?");
-}
-
 /* Returns -1 if the seek may run, and otherwise the exit code. */
 static int show_plan(const struct cli *cli, const struct target *t, int64_t *ret_fence) {
     struct remote *r = cli->remote;
     send_request(r, t, true, OPTION_NOT_GIVEN);
-    if (refuses_dry_run(r))
-        return confirm_without_plan(cli);
     const int code = remote_check(r, t->queue);
     if (code >= 0)
         return code;

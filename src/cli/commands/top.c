@@ -208,10 +208,9 @@ static struct row *rows_of(struct top *t, size_t *ret_n) {
         unsigned order = t->order[TAB_QUEUES];
         rows[i] = (struct row){.item = item, .name = reply_text(item, "queue")};
         if (order < 3)
-            rows[i].order =
-                order == 0   ? reply_number(item, "dead_letters", reply_number(counts, "dead", 0))
-                : order == 1 ? deaths_a_minute(t, item)
-                             : reply_number(counts, "ready", 0);
+            rows[i].order = order == 0   ? reply_number(item, "dead_letters", 0)
+                            : order == 1 ? deaths_a_minute(t, item)
+                                         : reply_number(counts, "ready", 0);
     }
     if (t->tab == TAB_QUEUES)
         qsort(rows, n, sizeof *rows, compare_rows);
@@ -269,7 +268,7 @@ static void draw_cell(struct top *t, int y, int column, struct span text) {
 static void draw_number(struct top *t, int y, int column, int64_t number) {
     char text[24];
     snprintf(text, sizeof text, "%lld", (long long)number);
-    draw_cell(t, y, column, span_str(text));
+    draw_cell(t, y, column, span_str(number < 0 ? "?" : text));
 }
 
 /* How long ago a time of a reply was; "-" when there is none. */
@@ -300,7 +299,7 @@ static void draw_queue(struct top *t, int y, const struct json *queue) {
     const struct json *counts = json_get(queue, "counts");
     draw_number(t, y, READY, reply_number(counts, "ready", 0));
     draw_number(t, y, PROCESSING, reply_number(counts, "processing", 0));
-    draw_number(t, y, DEAD, reply_number(queue, "dead_letters", reply_number(counts, "dead", 0)));
+    draw_number(t, y, DEAD, reply_number(queue, "dead_letters", -1));
     draw_number(t, y, DEATHS, deaths_a_minute(t, queue));
     draw_age(t, y, OLDEST, reply_text(queue, "oldest_death"));
     draw_number(t, y, CONSUMERS, reply_number(queue, "consumers", 0));

@@ -170,8 +170,7 @@ struct listed {
 static bool print_queue(void *ctx, const struct json *queue) {
     struct listed *l = ctx;
     struct span name = reply_text(queue, "queue");
-    int64_t dead =
-        reply_number(queue, "dead_letters", reply_number(json_get(queue, "counts"), "dead", 0));
+    int64_t dead = reply_number(queue, "dead_letters", 0);
     char means[48] = "queue";
     if (dead > 0)
         (void)snprintf(means, sizeof means, "queue with %lld dead", (long long)dead);

@@ -30,10 +30,8 @@ int bulk_check(const struct bulk *b, const struct cli *cli) {
 
 /* -- the plan in words ----------------------------------------------------------------------- */
 
-/* "at least 12,418 letters of orders" */
-static void add_letters(const struct bulk *b, const struct json *plan, uint64_t n,
-                        struct buf *out) {
-    buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
+/* "12,418 letters of orders" */
+static void add_letters(const struct bulk *b, uint64_t n, struct buf *out) {
     text_add_grouped(n, out);
     buf_printf(out, " %s%s of ", b->is_waiting ? "message" : "letter", n == 1 ? "" : "s");
     text_escape(span_str(b->subject.queue), TEXT_ONE_LINE, out);
@@ -59,22 +57,19 @@ static bool is_number(const struct json *v) {
 static void add_rate_row(const struct json *plan, struct buf *out) {
     const struct json *rate = json_get(plan, "rate");
     begin_row("rate", out);
-    const bool is_limited = is_number(rate) && json_number(rate) > 0;
-    double seconds = (double)job_number(plan, "estimated_seconds");
-    if (is_limited && seconds == 0) /* an older server has no estimate */
-        seconds = (double)job_number(plan, "remaining") / json_number(rate);
-    if (is_limited)
+    const uint64_t seconds = job_number(plan, "estimated_seconds");
+    if (is_number(rate) && json_number(rate) > 0)
         buf_printf(out, "%g per second", json_number(rate));
     else
         buf_add_str(out, "unlimited");
-    if (seconds > 0 && seconds < 1e9 && !reply_is_incomplete(plan)) {
+    if (seconds > 0 && seconds < 1000000000) {
         const uint64_t min_seconds = job_number(plan, "estimated_min_seconds");
         buf_add_str(out, ", in about ");
-        if (min_seconds > 0 && (double)min_seconds < seconds) {
+        if (min_seconds > 0 && min_seconds < seconds) {
             text_add_duration(1000 * (int64_t)min_seconds, out);
             buf_add_str(out, " to ");
         }
-        text_add_duration(1000 * (int64_t)(seconds + 0.5), out);
+        text_add_duration(1000 * (int64_t)seconds, out);
         buf_add_str(out, job_number(plan, "sample") > 0 ? " if the consumers keep up" : "");
     }
     buf_add_byte(out, '\n');
@@ -151,7 +146,6 @@ static void add_skip_row(const struct json *plan, struct buf *out) {
     if (job_number(plan, "skipped") == 0)
         return;
     begin_row("skipped", out);
-    buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
     job_add_skips(plan, out);
     if (job_number(json_get(plan, "skipped_by"), "no_origin") > 0 && reply_text(plan, "to").n == 0)
         buf_add_str(out, "; name a destination with --to QUEUE");
@@ -163,7 +157,6 @@ static void add_unjudged_row(const struct json *plan, struct buf *out) {
     if (n == 0)
         return;
     begin_row("left", out);
-    buf_add_str(out, reply_is_incomplete(plan) ? "at least " : "");
     text_add_grouped(n, out);
     buf_add_str(out, " that the filter cannot evaluate, such as a payload that is not JSON\n");
 }
@@ -223,7 +216,7 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
                     struct warnings *warnings) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    add_letters(b, plan, job_number(plan, "selected"), &text);
+    add_letters(b, job_number(plan, "selected"), &text);
     const char *verb = job_number(plan, "selected") == 1 ? " matches\n" : " match\n";
     buf_add_str(&text, !b->is_all      ? verb
                        : b->is_waiting ? ", all currently pending\n"
@@ -274,8 +267,7 @@ void bulk_fetch_plan(struct remote *r) {
 int bulk_require_exact(const struct cli *cli, const struct json *plan) {
     if (!reply_is_incomplete(plan))
         return -1;
-    cli_error(cli, "the server did not count all matches, so there is no exact number to confirm; "
-                   "upgrade the server or select fewer messages");
+    cli_error(cli, "the server did not count all matches");
     return CLI_FAILED;
 }
 
@@ -316,7 +308,7 @@ static void report_all_skipped(const struct bulk *b, const struct cli *cli,
 /* -1 when there is something to do, else the exit code, said. */
 static int check_count(const struct bulk *b, const struct cli *cli, const struct json *plan) {
     const int code = plan_skip_code(plan, b->is_dry_run);
-    if (code < 0 || reply_is_incomplete(plan))
+    if (code < 0)
         return -1;
     if (job_number(plan, "selected") == 0) {
         cli_error(cli, "%s: no %s %s", b->subject.queue,
@@ -333,7 +325,7 @@ static int ask(const struct bulk *b, const struct cli *cli, const struct json *p
     struct buf question;
     buf_init(&question, TEXT_BYTES_MAX);
     buf_printf(&question, "%s ", b->verb);
-    add_letters(b, plan, job_number(plan, "remaining"), &question);
+    add_letters(b, job_number(plan, "remaining"), &question);
     if (json_is(to, JSON_STRING)) {
         buf_add_str(&question, " to ");
         text_escape(json_string(to), TEXT_ONE_LINE, &question);
@@ -357,7 +349,7 @@ static int print_plan(const struct bulk *b, struct cli *cli, const struct json *
         bulk_show_plan(b, cli, plan, &(struct warnings){.n = 0});
     else
         out_document(cli, plan);
-    const bool is_nothing = job_number(plan, "selected") == 0 && !reply_is_incomplete(plan);
+    const bool is_nothing = job_number(plan, "selected") == 0;
     const int code = is_nothing ? CLI_NOT_FOUND : check_count(b, cli, plan);
     return out_check(cli, code < 0 ? CLI_DONE : code);
 }
@@ -367,9 +359,11 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     bulk_begin_request(b, r, true);
     bulk_fetch_plan(r);
     int code = subject_check(&b->subject, r, b->subject.queue);
+    if (code < 0)
+        code = bulk_require_exact(cli, r->reply);
     if (code >= 0)
         return code;
-    const bool is_empty = job_number(r->reply, "selected") == 0 && !reply_is_incomplete(r->reply);
+    const bool is_empty = job_number(r->reply, "selected") == 0;
     const bool has_ambiguous = job_number(r->reply, "ambiguous_count") > 0 &&
                                subject_note_ambiguous(&b->subject, r, is_empty);
     if (b->is_dry_run)
@@ -387,10 +381,8 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
         warnings_say(warnings, cli, r->reply); /* they give the reason */
     if (code == CLI_NOT_FOUND && b->planned == 0)
         subject_suggest_class(&b->subject, r);
-    if (code < 0 && !b->is_sure) {
-        code = bulk_require_exact(cli, r->reply);
+    if (code < 0 && !b->is_sure)
         b->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
-    }
     if (code < 0 && (!b->is_sure || (!cli->quiet && b->progress == NULL)))
         bulk_show_plan(b, cli, r->reply, warnings);
     return code < 0 && !b->is_sure ? ask(b, cli, r->reply) : code;

@@ -74,6 +74,5 @@ void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct js
                     struct warnings *warnings);
 /* Posts the dry run prepared in `r` and shows its progress. The outcome is in `r`, as after remote_run. */
 void bulk_fetch_plan(struct remote *r);
-/* -1 if the plan's count is exact. Servers of earlier releases stop counting early: then prints an
- * error and returns the exit code. */
+/* -1 if the plan's count is exact. Otherwise it prints an error and returns the exit code. */
 int bulk_require_exact(const struct cli *cli, const struct json *plan);

@@ -133,7 +133,7 @@ static int plan_all(struct run *run, struct bulk common) {
             left_out = code;
             continue;
         }
-        if (code < 0 && !common.is_sure && !common.is_dry_run)
+        if (code < 0)
             code = bulk_require_exact(run->cli, r->reply);
         if (code >= 0)
             return code;

@@ -54,9 +54,7 @@ int plan_skip_code(const struct json *plan, bool is_dry_run) {
         return CLI_DONE;
     if (!plan_selects_letters(plan))
         return CLI_CONFLICT;
-    return is_dry_run && job_number(plan, "remaining") == 0 && !reply_is_incomplete(plan)
-               ? CLI_PARTLY
-               : -1;
+    return is_dry_run && job_number(plan, "remaining") == 0 ? CLI_PARTLY : -1;
 }
 
 bool job_is_over(const struct json *job) {

@@ -11,7 +11,7 @@ static bool has_only_built_in_values(const struct json *document) {
     return policy_own(&policy).declared == 0 && json_get(document, "push") == NULL;
 }
 
-/* Returns false if the server is too old to tell. It omits an empty list. */
+/* The server omits an empty list. Returns false if the policy contradicts that, so that no setting is dropped for lack of the list. */
 static bool read_declared(const struct json *queue, unsigned *ret) {
     const struct json *paths = json_get(queue, "declared");
     *ret = policy_members_read(paths);

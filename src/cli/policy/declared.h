@@ -1,5 +1,5 @@
-/* Separates the settings that a queue declares from the server's defaults, in the server's view of a queue. Servers up to release 0.9
- * have no defaults for these members, and do not say which were declared. Pure; any thread. */
+/* Separates the settings that a queue declares from the server's defaults, in the server's view of a queue.
+ * Pure; any thread. */
 #pragma once
 
 #include "model/policy/defaults.h"

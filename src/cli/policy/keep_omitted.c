@@ -6,7 +6,6 @@
 #include "model/policy/fields.h"
 #include "model/policy/policy.h"
 #include "model/policy/push_policy.h"
-#include "model/schedule/definition.h"
 
 static void add_member(const char *name, const struct json *value, struct buf *out) {
     json_add_name(span_str(name), out);
@@ -106,36 +105,6 @@ static void add_object(const struct json *given, const struct json *stored, stru
 struct json *keep_omitted(const struct json *given, const struct json *stored) {
     struct buf text = {.max = SIZE_MAX};
     add_object(given, stored, &text);
-    struct json *merged = json_parse_stored(buf_span(&text));
-    buf_release(&text);
-    return merged;
-}
-
-/* `paused` goes last, as the server puts it, so an unchanged list equals the stored one. */
-static void add_schedules(const struct json *given, const struct json *stored, struct buf *out) {
-    buf_add_byte(out, '[');
-    for (size_t i = 0; i < json_count(given); i++) {
-        const struct json *entry = json_at(given, i);
-        const struct json *paused =
-            json_get(schedules_find(stored, member_text(entry, "name")), "paused");
-        buf_add_str(out, i > 0 ? "," : "");
-        json_dump_exact(entry, out);
-        if (paused != NULL && json_get(entry, "paused") == NULL) {
-            out->n--; /* reopens the object */
-            add_member("paused", paused, out);
-            buf_add_byte(out, '}');
-        }
-    }
-    buf_add_byte(out, ']');
-}
-
-struct json *keep_omitted_pauses(const struct json *policy, const struct json *stored) {
-    struct buf text = {.max = SIZE_MAX};
-    buf_add_byte(&text, '{');
-    json_add_members_except(policy, "schedules", &text);
-    json_add_name(span_str("schedules"), &text);
-    add_schedules(json_get(policy, "schedules"), json_get(stored, "schedules"), &text);
-    buf_add_byte(&text, '}');
     struct json *merged = json_parse_stored(buf_span(&text));
     buf_release(&text);
     return merged;

@@ -7,8 +7,6 @@
 /* Returns `given` with the members of `stored` that it omits, at every depth. A list replaces the stored one. Either argument may be
  * NULL. The caller frees the result. */
 struct json *keep_omitted(const struct json *given, const struct json *stored);
-/* The same for the `paused` of each schedule of a policy that has schedules. */
-struct json *keep_omitted_pauses(const struct json *policy, const struct json *stored);
 
 /* Appends the paths of the members that `given` omits, and in which `merged` differs from `reset`, the result without the option.
  * `path` is that of the three values, and empty at the top. */

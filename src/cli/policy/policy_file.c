@@ -288,9 +288,7 @@ size_t policy_file_keep_sticky(const struct cli *cli, const struct policy_file *
 size_t policy_file_keep_omitted(const struct cli *cli, const struct policy_file *f,
                                 struct policy_entry *e, const struct json *queue) {
     struct json *stored = declared_policy_of(queue), *reset = settings_of(e);
-    struct json *paused = e->keeps_stored_pauses ? keep_omitted_pauses(e->given, stored) : NULL;
-    e->merged = keep_omitted(paused != NULL ? paused : e->given, stored);
-    json_free(paused);
+    e->merged = keep_omitted(e->given, stored);
     json_free(stored);
     if (json_is(e->protocols, JSON_OBJECT))
         e->protocols = e->merged_protocols =

@@ -26,10 +26,8 @@ struct policy_entry {
     struct buf memory;    /* of the texts */
     bool will_be_created; /* set by apply */
     bool only_declares;   /* no value changes, but which of them the queue declares; set by apply */
-    bool
-        keeps_stored_pauses; /* for a server up to release 0.9, which cannot tell who paused a schedule */
-    bool is_unvalidated; /* a dry run's token may not configure the queue; set by apply */
-    bool is_accepted;    /* by the server, possibly in a dry run, or is_unvalidated; set by apply */
+    bool is_unvalidated;  /* a dry run's token may not configure the queue; set by apply */
+    bool is_accepted; /* by the server, possibly in a dry run, or is_unvalidated; set by apply */
 };
 
 struct policy_file {

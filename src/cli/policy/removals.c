@@ -75,18 +75,13 @@ static void run_dry(struct remote *r, const struct remote *change, const char *m
     remote_run(r, method, 0);
 }
 
-/* Up to release 0.7, a server counts only dead letters, and cannot restore them. */
-static bool preview_on_older_server(struct remote *r, const struct remote *change,
-                                    const char *method) {
-    run_dry(r, change, method, false);
-    const int64_t count = reply_number(r->reply, "discards", 0);
-    if (count <= 0)
+/* Unlike a refusal of the change, this would not stop the change itself. */
+static bool refuses_preview(const struct remote *r) {
+    const struct json *errors = member_array(r->reply, "errors");
+    if (json_count(errors) == 0 ||
+        !span_equal_str(reply_text(json_at(errors, 0), "field"), "removals"))
         return false;
-    struct buf text = {.max = SIZE_MAX};
-    buf_printf(&text, "this change permanently deletes %s dead letter%s",
-               number_grouped((uint64_t)count).text, count == 1 ? "" : "s");
-    warn(r->cli, span_str(change->queue), &text);
-    buf_release(&text);
+    cli_error(r->cli, "warning: the server does not say which messages this change removes");
     return true;
 }
 
@@ -95,8 +90,7 @@ bool removals_preview_queue(const struct remote *change, const char *method) {
     remote_init(&r, change->cli);
     r.repeats_writes = true;
     run_dry(&r, change, method, true);
-    const bool removes = r.status == 422 ? preview_on_older_server(&r, change, method)
-                                         : removals_report(r.cli, r.reply);
+    const bool removes = refuses_preview(&r) || removals_report(r.cli, r.reply);
     remote_release(&r);
     return removes;
 }

@@ -8,8 +8,8 @@ static bool declares_running(const struct json *entry) {
     return json_is(json_get(entry, "paused"), JSON_BOOL) && !member_is_true(entry, "paused");
 }
 
-int schedule_pauses_check(const struct cli *cli, struct policy_entry *e, const struct json *present,
-                          bool keeps_omitted) {
+int schedule_pauses_check(const struct cli *cli, const struct policy_entry *e,
+                          const struct json *present) {
     const struct json *given = member_array(e->given, "schedules");
     const struct json *stored = member_array(present, "schedules");
     if (json_count(given) == 0 || json_count(stored) == 0)
@@ -24,11 +24,10 @@ int schedule_pauses_check(const struct cli *cli, struct policy_entry *e, const s
         const struct json *view = json_at(views, i);
         const struct span name = member_text(view, "name");
         const struct json *entry = schedules_find(given, name);
-        e->keeps_stored_pauses = keeps_omitted && json_get(view, "paused_by_command") == NULL;
         const bool resumes =
             declares_running(entry) && !declares_running(schedules_find(stored, name));
         if (entry != NULL && !resumes && !member_is_true(entry, "paused") &&
-            member_is_true(view, e->keeps_stored_pauses ? "paused" : "paused_by_command"))
+            member_is_true(view, "paused_by_command"))
             cli_note(cli,
                      "%s: the schedule %s stays paused; nixie schedules --resume ends the pause",
                      e->queue, (const char *)name.p);

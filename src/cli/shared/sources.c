@@ -43,7 +43,7 @@ int sources_dump(struct remote *r, char **queues) {
     remote_begin(r);
     buf_add_str(&r->path, "/sources");
     remote_run(r, "GET", 0);
-    if (r->status == 403 || r->status == 404) /* not an administrator, or an older server */
+    if (r->status == 403) /* not an administrator */
         return -1;
     int code = remote_check(r, NULL);
     const struct json *sources = json_get(r->reply, "sources");

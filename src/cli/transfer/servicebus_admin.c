@@ -86,8 +86,7 @@ static bool is_forbidden_dry_run(const struct admin_remote *a) {
 }
 
 bool admin_remote_is_success(const struct admin_remote *a) {
-    return remote_is_success(&a->remote) || (a->is_dry_run && a->remote.status == 405) ||
-           is_forbidden_dry_run(a);
+    return remote_is_success(&a->remote) || is_forbidden_dry_run(a);
 }
 
 int admin_remote_run(struct admin_remote *a) {

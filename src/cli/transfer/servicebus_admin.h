@@ -22,6 +22,5 @@ void admin_remote_begin(struct admin_remote *a, struct span path, struct span ru
 /* Sends a PUT if there is a description, else a GET. Returns -1 after success, and also if the server refused only this
  * entity. Otherwise prints the error and returns the exit code. */
 int admin_remote_run(struct admin_remote *a);
-/* After that result. A server up to release 0.8 has no dry run, and counts as accepting one, as does a server
- * that does not permit it. */
+/* After that result. A dry run that the server does not permit counts as accepted. */
 bool admin_remote_is_success(const struct admin_remote *a);

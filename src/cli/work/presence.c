@@ -9,7 +9,7 @@
 
 enum {
     RECONNECT_MS = 1000,
-    REFUSED_MS = 60 * 1000, /* for example by an older server */
+    REFUSED_MS = 60 * 1000,
 };
 
 /* libcurl reads the body only after this call. It keeps its length. */

@@ -1,5 +1,5 @@
 /* A reply can vanish without a reset, and waiting for --timeout would delay its messages. Giving up earlier would harm a server that is
- * only slow, or too old to reclaim. So an overdue claim stays open until a reclaim on another connection has been answered. */
+ * only slow. So an overdue claim stays open until a reclaim on another connection has been answered. */
 #include "cli/work/work.h"
 
 #include "base/clock.h"

@@ -93,7 +93,7 @@ static void put_result(struct json_writer *w, const struct task *task) {
     }
 }
 
-static void put_item(struct json_writer *writer, const struct work *w, struct talk *x,
+static void put_item(struct json_writer *writer, const struct work *w, const struct talk *x,
                      const struct task *task, bool is_renewal) {
     json_begin(writer, '{');
     json_name(writer, "id");
@@ -109,11 +109,9 @@ static void put_item(struct json_writer *writer, const struct work *w, struct ta
             json_put_bool(writer, true);
         }
     } else {
-        const bool tells_unstarted = task->outcome == OUTCOME_UNSTARTED && !w->is_unstarted_unknown;
         put_result(writer, task);
-        body_put_flag(writer, "unstarted", tells_unstarted);
+        body_put_flag(writer, "unstarted", task->outcome == OUTCOME_UNSTARTED);
         body_put_flag(writer, "stopping", x->tells_stop && task->outcome == OUTCOME_RELEASE);
-        x->tells_unstarted |= tells_unstarted;
     }
     json_end(writer, '}');
 }
@@ -146,7 +144,6 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
                        int64_t now_ms) {
     struct json_writer writer;
     x->tells_stop = w->stops > 0 && !w->is_stop_unknown;
-    x->tells_unstarted = false;
     remote_begin_queue(&x->remote, w->queue);
     buf_add_str(&x->remote.path, "/settle");
     remote_header(&x->remote, "Nixie-Process: ", w->process_id);
@@ -159,8 +156,7 @@ static void start_talk(struct work *w, struct talk *x, unsigned count, int64_t w
     for (unsigned i = 0; i < x->item_count; i++)
         put_item(&writer, w, x, x->items[i].task, x->items[i].is_renewal);
     json_end(&writer, ']');
-    if (count > 0 &&
-        !work_is_stopping(w)) /* an older server would take a reclaim for a new claim */
+    if (count > 0 && !work_is_stopping(w)) /* a reclaim needs only its header */
         put_claim(&writer, w, count, wait_s);
     json_end(&writer, '}');
 
@@ -368,12 +364,9 @@ static void is_back(struct work *w) {
 /* The whole request was refused, and would be again. */
 static void refused(struct work *w, struct talk *x, int64_t now_ms) {
     const struct json *problem = x->remote.reply;
-    if ((x->tells_unstarted || x->tells_stop) && x->remote.status == 422) {
-        /* The request is repeated without the newest member that an older server may have refused. */
-        if (x->tells_unstarted)
-            w->is_unstarted_unknown = true;
-        else
-            w->is_stop_unknown = true;
+    if (x->tells_stop && x->remote.status == 422) {
+        /* Release 0.11, which may still lead during a rolling upgrade, refuses `stopping` in a release. */
+        w->is_stop_unknown = true;
         take_back(x, now_ms);
         return;
     }

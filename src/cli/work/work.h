@@ -112,8 +112,7 @@ struct talk {
     char claim_id[WORK_PROCESS_ID_DIGITS + 24];
     int64_t overdue_at_ms; /* while it is busy; TIME_NEVER without a claim */
     unsigned item_count;
-    bool tells_stop;      /* its renewals say that we are being stopped */
-    bool tells_unstarted; /* one of its releases has the member `unstarted` */
+    bool tells_stop; /* its renewals say that we are being stopped */
     struct {
         struct task *task;
         bool is_renewal;
@@ -152,7 +151,6 @@ struct work {
     bool has_reached_nixie; /* from then on, an error of another server is an outage */
     bool is_unreachable;
     bool is_stop_unknown;              /* the server is too old to be told of it */
-    bool is_unstarted_unknown;         /* the same for the member `unstarted` */
     int64_t backoff_ms, hold_until_ms; /* nothing is sent before */
     int64_t claim_hold_until_ms;       /* nothing is claimed before */
     bool is_stderr_blocked;            /* ours: then nothing is read from the children's */
