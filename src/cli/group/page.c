@@ -7,7 +7,6 @@
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/shared/comparison.h"
-#include "cli/shared/group_state.h"
 #include "cli/suggested_command.h"
 #include "cli/text.h"
 #include "cli/when.h"
@@ -80,11 +79,9 @@ static void print_state(const struct json *group) {
         when_add(since, &text);
     }
     out_fact("state", buf_span(&text));
-    if (group_acknowledged_until(group) != 0) {
-        char until[TIME_TEXT_SIZE];
-        time_format(group_acknowledged_until(group), until);
-        print_time("ack until", span_str(until));
-    }
+    const struct span until = reply_text(group, "acknowledged_until");
+    if (until.n > 0)
+        print_time("ack until", until);
     if (regressed.n > 0) {
         int64_t quiet_s = reply_number(group, "quiet_seconds", -1);
         buf_clear(&text);

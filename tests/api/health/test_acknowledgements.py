@@ -15,7 +15,7 @@ def site(start):
 def test_it_needs_no_open_incident_and_lasts_as_long_as_declared(site, options, seconds):
     site.burst()
     end = site.seconds + seconds
-    assert site.at_pagerduty() == [False] and site.acknowledge(**options).get("acknowledged_until") == (at(end) if options else None)
+    assert site.at_pagerduty() == [False] and site.acknowledge(**options)["acknowledged_until"] == at(end)
     site.restart()
     site.wait(seconds - HOUR)
     site.burst()

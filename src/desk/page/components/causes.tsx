@@ -1,5 +1,5 @@
 import type { Group, Schema } from '../api/types';
-import { count, secondsSince, toDate } from '../lib/format';
+import { count, secondsSince } from '../lib/format';
 import { shortTitle } from '../lib/title';
 import { Badge } from './basics';
 
@@ -52,11 +52,8 @@ export const isFailing = (group: Group) => Boolean(group.retrying?.failing) && !
 /** Its messages failed, but none has died or is still retrying. */
 export const isRecovered = (group: Group) => group.state === 'resolved' && group.total === 0 && group.retrying?.count === 0;
 
-/** The state stays `acknowledged` after this time, which the server omits if it is a day after `state_at`. */
-export const acknowledgedUntil = ({ acknowledged_until: until, state, state_at: since }: Group) =>
-  until ?? (state === 'acknowledged' && since ? toDate(since).getTime() + 86_400_000 : undefined);
-
-export const isAcknowledged = (group: Group) => secondsSince(acknowledgedUntil(group) ?? 0) < 0;
+/** The state stays `acknowledged` after the acknowledgement has ended. */
+export const isAcknowledged = (group: Group) => secondsSince(group.acknowledged_until ?? 0) < 0;
 
 /** "530 retrying messages and 12 dead letters" */
 export function causeCounts(group: Group) {

@@ -3,17 +3,7 @@ import { get, getText, optional, type Task } from '../api/client';
 import { findLetters, findMessages } from '../api/scans';
 import type { Group, Job, Message, Reply, Schema } from '../api/types';
 import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
-import {
-  CauseBadge,
-  CauseTitle,
-  REASONS,
-  acknowledgedUntil,
-  causeCounts,
-  isAcknowledged,
-  isFailing,
-  isRecovered,
-  retryingOf,
-} from '../components/causes';
+import { CauseBadge, CauseTitle, REASONS, causeCounts, isAcknowledged, isFailing, isRecovered, retryingOf } from '../components/causes';
 import { Bars } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { Differences, useComparison, type Subject } from '../components/differences';
@@ -245,7 +235,7 @@ function View({ filter, group, queue, page, retrying, jobs, failure }: Loaded<ty
   const selection = useSelection();
   const [redrive, discard] = useBulkActions(selection, { queue: group.queue, filter, total: group.count });
   const hasLetters = group.count > 0;
-  const until = acknowledgedUntil(group);
+  const until = group.acknowledged_until;
   const isCollected = page?.newest?.source != null && !page.newest.source.live;
   // Without successes to compare with, the common values are the best hint.
   const hasBaseline = Boolean(comparison?.succeeded);

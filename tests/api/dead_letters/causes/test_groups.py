@@ -166,11 +166,12 @@ def test_each_can_be_changed_alone(queue):
     client, [g] = queue.client, queue.groups()
     client.actor = "ann"
     changed = client.change_group(g["key"], now=at(5), state="acknowledged")
-    assert changed == {**g, "state": "acknowledged", "state_at": at(5)}
+    assert changed == {**g, "state": "acknowledged", "state_at": at(5), "acknowledged_until": at(5 + 86400)}
+    g = changed
     changed = client.change_group(g["key"], now=at(6), owner="bob")
-    assert changed == {**g, "state": "acknowledged", "state_at": at(5), "owner": "bob"}
+    assert changed == {**g, "owner": "bob"}
     changed = client.change_group(g["key"], now=at(7), note="see the runbook\n", reason="why not")
-    assert changed == {**g, "state": "acknowledged", "state_at": at(5), "owner": "bob", "note": "see the runbook\n"}
+    assert changed == {**g, "owner": "bob", "note": "see the runbook\n"}
     assert client.group(g["key"], now=at(7)) == changed
     changed = client.change_group(g["key"], now=at(8), owner=None, note=None, state="open")
     assert (changed["owner"], changed["note"], changed["state"]) == (None, None, "open")
