@@ -14,7 +14,7 @@ import (
 
 const (
 	presenceRetry   = time.Second
-	presenceRefused = time.Minute      // for example by an older server
+	presenceRefused = time.Minute
 	presenceSilence = 30 * time.Second // the server sends a heartbeat every 10 seconds
 )
 

@@ -77,12 +77,6 @@ func (a *action) hasResult() bool {
 	return a.handlerResult != handlerResult{}
 }
 
-// isResultRefusal reports whether Nixie would accept a success without its result. A server up to 0.9 answers 422.
-func isResultRefusal(err error) bool {
-	status := nixieStatusOf(err)
-	return status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity || isOldNodeRefusal(err)
-}
-
 // dropResults reports whether any item had a result. After a 413, a success says that its result was too large. After another refusal,
 // it has neither member.
 func (s *settler) dropResults(batch []item, refusal error) bool {

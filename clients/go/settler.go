@@ -34,16 +34,6 @@ func countSlots(batch []item) int {
 	return slots
 }
 
-// removeUnstarted reports whether any item had the flag.
-func removeUnstarted(batch []item) bool {
-	found := false
-	for i := range batch {
-		found = found || batch[i].action.Unstarted
-		batch[i].action.Unstarted = false
-	}
-	return found
-}
-
 type result struct {
 	Status            string
 	Error             *APIError
@@ -121,17 +111,13 @@ func (s *settler) settle(batch []item) {
 	}
 	reply, sentAt, err := s.send(batch)
 	status := statusOf(err)
-	if status == http.StatusUnprocessableEntity && removeUnstarted(batch) { // a server up to 0.9 refuses it
-		s.settle(batch)
-		return
-	}
 	isBodyRefused := status == http.StatusRequestEntityTooLarge || errors.Is(err, errBodyRefused)
 	if isBodyRefused && len(batch) > 1 {
 		s.settle(batch[:len(batch)/2])
 		s.settle(batch[len(batch)/2:])
 		return
 	}
-	if (isBodyRefused || isResultRefusal(err)) && s.dropResults(batch, err) {
+	if isBodyRefused && s.dropResults(batch, err) {
 		s.settle(batch)
 		return
 	}
@@ -154,7 +140,7 @@ func (s *settler) settle(batch []item) {
 		}
 		if r.sentAt = sentAt; item.reply != nil {
 			item.reply <- r
-		} else if r.Error != nil && isResultRefusal(r.Error) && s.dropResults(batch[i:i+1], r.Error) {
+		} else if r.Error != nil && nixieStatusOf(r.Error) == http.StatusRequestEntityTooLarge && s.dropResults(batch[i:i+1], r.Error) {
 			item.action, item.holdsSlot = batch[i].action, false // this request has already claimed for the slot
 			repeated = append(repeated, item)
 		} else {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	uidHeader   = "nixie-uid" // servers up to 0.9 accept the header, but not the member uid
+	uidHeader   = "nixie-uid"
 	maxUIDBytes = 128
 
 	outcomePollDuration = 10 * time.Second       // below the timeouts of common proxies
@@ -161,8 +161,7 @@ func (c *Client) CancelByUID(ctx context.Context, queue, uid string) (bool, erro
 	return err == nil, wrap(markNotFound(err))
 }
 
-// markNotFound returns other errors unchanged. A server up to 0.9 also answers 404, because it lacks the route, but may well have the
-// message.
+// markNotFound returns other errors unchanged. Any other 404 says nothing about the message.
 func markNotFound(err error) error {
 	var refusal *APIError
 	if nixieStatusOf(err) == http.StatusNotFound && errors.As(err, &refusal) &&

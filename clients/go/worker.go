@@ -49,8 +49,7 @@ type WorkerConfig struct {
 //     can therefore start at once.
 //  2. The poller long-polls for the free slots. The settler sends outcomes and extensions in batches, and claims for the slots that they
 //     free in the same request. It never long-polls, so an idle slot delays no outcome.
-//  3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim in
-//     flight is never aborted.
+//  3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. A claim in flight is never aborted.
 type worker struct {
 	transport *transport
 	logger    *slog.Logger
@@ -233,7 +232,7 @@ func (w *worker) reclaim(claimID string, slots int) []*claimed {
 		sentAt := time.Now()
 		err := w.transport.attempt(w.base, http.MethodPost, queuePath(w.queue, "settle"), header, request, &reply, timeout)
 		if err == nil && fit(reply.Messages, slots) {
-			return reply.Messages // none from an older server, which ignores the header
+			return reply.Messages
 		}
 		if !errors.Is(err, ErrUnavailable) { // the queue was deleted, or the next claim meets the same error
 			break

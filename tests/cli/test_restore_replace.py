@@ -196,7 +196,7 @@ def on_a_volume(root, size, commands):
 
 
 @pytest.mark.parametrize("page, heading, block, expected", [
-    ("docs/operations/backup.md", "Start the server", 0, OLD), ("docs/operations/upgrading.md", "Roll back", 1, OLD),
+    ("docs/operations/backup.md", "Start the server", 0, OLD), ("docs/operations/upgrading.md", "Roll back", 0, OLD),
     ("docs/operations/damaged-data.md", "Salvage", 0, NEW)], ids=["backup", "upgrading", "damaged-data"])
 def test_the_manual_works_on_a_mount_point(root, page, heading, block, expected):
     (root / "backups").mkdir()

@@ -59,7 +59,7 @@ def without_reserved_headers(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def with_uid_header(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Servers up to 0.9 refuse the member `uid`, but accept its header."""
+    """Moves the member `uid` to its header, which a row of an outbox can carry too."""
     item = dict(fields)
     if (uid := item.pop("uid", None)) is None:
         return item

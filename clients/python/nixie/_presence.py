@@ -14,7 +14,7 @@ from ._transport import Transport
 log = logging.getLogger("nixie")
 
 RETRY_SECONDS = 1
-REFUSED_SECONDS = 60  # for example by an older server
+REFUSED_SECONDS = 60
 SILENCE_SECONDS = 30  # the server sends a heartbeat every 10 seconds
 
 _sockets: "weakref.WeakSet[socket.socket]" = weakref.WeakSet()

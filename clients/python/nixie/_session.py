@@ -4,8 +4,8 @@
    returned or been abandoned, and its outcome is sent. A claimed message can therefore start at once.
 2. The poller thread long-polls for the free slots. The settler thread sends outcomes and extensions in batches, and claims for the slots
    that they free in the same request. It never long-polls, so an idle slot delays no outcome.
-3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim in
-   flight is never aborted, and a request that must time out early, to reach another node within a short lease, carries no claim.
+3. A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. A claim in flight is never aborted, and a
+   request that must time out early, to reach another node within a short lease, carries no claim.
 4. One lock guards all state. It is reentrant, because `stop` runs in signal handlers.
 5. An unexpected error in any thread stops the worker. The messages that this thread had are dropped, or the shutdown would wait for them.
 6. Under `max_jobs`, slots are retired so that no claim exceeds the remaining jobs. Only workers that share their limits can claim a surplus,
@@ -77,14 +77,6 @@ def without_result(item: Item, *, is_too_large: bool) -> Item | None:
     """Returns None if it has none."""
     members = reduce_result(json.loads(item.body), is_too_large=is_too_large)
     return None if members is None else item._replace(body=encode(members))
-
-
-def for_older_server(item: Item) -> Item:
-    """Removes the members that a server up to 0.9 refuses."""
-    members = json.loads(item.body)
-    if members.pop("unstarted", False):
-        return item._replace(body=encode(members))
-    return without_result(item, is_too_large=False) or item
 
 
 class Session:
@@ -266,7 +258,7 @@ class Session:
                 timeout, last_tries = min(timeout, LAST_RECLAIM_SECONDS), last_tries - 1
             try:
                 reply = self._transport.attempt("POST", self._settle_path, b'{"items":[]}', timeout, "results", {"Nixie-Reclaim": claim_id})
-                return reply.json.get("messages", [])  # an older server ignores the header
+                return reply.json.get("messages", [])
             except UnavailableError as error:
                 delay = self._retry_delay(backoff, "reclaim", error)
             except NixieError:  # the queue was deleted, or the next claim meets the same error
@@ -499,8 +491,6 @@ class Session:
         try:
             reply = self._transport.attempt("POST", self._settle_path, body, timeout, "results", {"Nixie-Claim": claim_id} if claim_id else {}).json
         except ApiError as error:
-            if error.status in (409, 422) and (plain := list(map(for_older_server, outcomes))) != outcomes:
-                return self._settle(plain, extensions, claim_id, count, timeout)
             if error.status != 404:
                 raise
             reply = {"results": [{"error": {"status": 404, "title": error.title}}] * len(items)}  # the queue was deleted

@@ -64,11 +64,6 @@ def outcome_of(document: dict[str, Any]) -> Outcome:
                 document.get("error_class"))
 
 
-def lacks_index(error: ApiError) -> bool:
-    """The server, or a node of its cluster, is older than uids."""
-    return error._is_from_nixie and (error.status, error.title) in ((404, "no such route"), (409, "upgrade incomplete"))
-
-
 def read(transport: Transport, queue: str, uid: str, wait_seconds: float = 0) -> dict[str, Any]:
     """Returns the message once it has an outcome, or after the wait."""
     deadline = time.monotonic() + wait_seconds
@@ -111,7 +106,7 @@ def cancel_at(transport: Transport, path: str, is_final: Callable[[UnavailableEr
     try:
         transport.request("DELETE", path, b"", expect="id", is_final=is_final)
     except ApiError as error:
-        if error.status != 409 or not error._is_from_nixie or lacks_index(error):
+        if error.status != 409 or not error._is_from_nixie or error.title == "upgrade incomplete":
             raise
         return "is discarded" in error.detail  # as in a retry after a lost reply
     return True
@@ -122,7 +117,7 @@ def _raising_not_found() -> Iterator[None]:
     try:
         yield
     except ApiError as error:
-        if error.status != 404 or not error._is_from_nixie or lacks_index(error):
+        if not error._is_from_nixie or error.title not in ("no such message", "no such queue"):
             raise
         not_found = NotFoundError(error.status, error.title, error.detail)
         not_found._is_from_nixie = True

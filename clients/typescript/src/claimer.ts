@@ -112,7 +112,7 @@ export class Claimer {
         await sleep(END_POLL_INTERVAL_MS, undefined, { signal: poll.signal });
       }
     } catch {
-      // The poll has ended, or the server is unreachable or too old.
+      // The poll has ended, or the server is unreachable.
     }
     poll.abort();
   }
@@ -123,7 +123,7 @@ export class Claimer {
     try {
       const details = { expect: 'results', headers: { 'nixie-reclaim': state.lostId } };
       const response = await this.connection.post(this.queue, 'settle', { items: [] }, limits, details);
-      messages = (response as SettleResponse).messages ?? []; // an older server ignores the header
+      messages = (response as SettleResponse).messages ?? [];
     } catch (error) {
       if (isTransient(error)) throw error; // otherwise the queue was deleted, or the next claim meets the same error
     }

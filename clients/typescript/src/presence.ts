@@ -6,7 +6,7 @@ import type { ClientRequest } from 'node:http';
 import type { Connection } from './connection.js';
 
 const RETRY_MS = 1_000;
-const REFUSED_MS = 60_000; // for example by an older server
+const REFUSED_MS = 60_000;
 const SILENCE_MS = 30_000; // the server sends a heartbeat every 10 seconds
 
 export class Presence {

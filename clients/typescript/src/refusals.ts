@@ -1,7 +1,7 @@
 // Tells a proxy that refuses one request body from an outage. The rule is in src/engine/delivery/README.md, under "Refused outcomes".
 import { isTransient } from './connection.js';
 import { isProxyRefusal, isRefusal } from './response.js';
-import { dropResult, hasResult, isResultRefusal } from './results.js';
+import { dropResult, hasResult } from './results.js';
 
 const CHECK_ROUNDS = 3;
 const REFUSED_TEXT = 'a proxy refused the text of this error';
@@ -25,8 +25,8 @@ function shorten(action: Record<string, unknown>): void {
 }
 
 /**
- * Calls `send`, which must send `action`. While a proxy or an older server refuses that body, or Nixie refuses its result, it shortens the
- * action in place and sends it again.
+ * Calls `send`, which must send `action`. While a proxy refuses that body, or Nixie refuses its result, it shortens the action in place and
+ * sends it again.
  */
 export async function sendOrShorten<T>(
   action: Record<string, unknown>,
@@ -39,11 +39,7 @@ export async function sendOrShorten<T>(
     try {
       return await send();
     } catch (error) {
-      if (action.unstarted && isRefusal(error, 422)) {
-        delete action.unstarted; // a server up to 0.9 refuses it
-        continue;
-      }
-      if (hasResult(action) && isResultRefusal(error)) {
+      if (hasResult(action) && isRefusal(error, 413)) {
         dropResult(action, error, warn);
         continue;
       }

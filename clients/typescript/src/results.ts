@@ -2,7 +2,6 @@
 import { encodePayload } from './client.js';
 import type { NixieError } from './errors.js';
 import { describe } from './failure.js';
-import { isOldNodeRefusal, isRefusal } from './response.js';
 
 const RESULT_MAX_BYTES = 64 * 1024;
 
@@ -34,11 +33,6 @@ export function resultMembers(value: unknown, warn: Warn): { result?: string; re
 
 export function hasResult(action: Record<string, unknown>): boolean {
   return action.result !== undefined || action.result_omitted !== undefined;
-}
-
-/** Whether Nixie would accept the success without its result. A server up to 0.9 answers 422. */
-export function isResultRefusal(error: unknown): error is NixieError {
-  return isRefusal(error, 413, 422) || isOldNodeRefusal(error);
 }
 
 /** After a 413, the success says that its result was too large. After another refusal, it has neither member. */

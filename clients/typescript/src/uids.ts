@@ -62,7 +62,7 @@ function checkUid(uid: unknown): void {
 /** Such a header tells Nixie about one message, and would misidentify a message to which a handler passes it on. */
 const isReserved = (name: string): boolean => /^(x-)?nixie-/.test(name) && name !== 'nixie-due';
 
-/** The headers of a new message. Servers up to 0.9 accept the uid's header, but not the member `uid`. */
+/** The headers of a new message. */
 export function headersToSend(headers: unknown, uid: string | undefined): object | undefined {
   if (uid != null) checkUid(uid);
   else if (headers == null) return undefined;
@@ -82,7 +82,7 @@ export function uidPath(queue: string, uid: string, waitSeconds = 0): string {
   return query.length > 0 ? `${path}?${query.join('&')}` : path;
 }
 
-/** Returns other errors unchanged. A server up to 0.9 also answers 404, because it lacks the route, but may well have the message. */
+/** Returns other errors unchanged. Any other 404 says nothing about the message. */
 export function markNotFound(error: unknown): unknown {
   const isNotFound = isRefusal(error, 404) && (error.title === 'no such message' || error.title === 'no such queue');
   return isNotFound ? new MessageNotFoundError(error.message, { status: 404, title: error.title, transient: false }) : error;

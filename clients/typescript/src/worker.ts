@@ -257,8 +257,8 @@ class Worker {
   }
 
   /**
-   * A claim must first wait for pending signals, and another running handler could delay the outcomes meanwhile. An older server has no
-   * reclaim, so a request that must time out early, within a short lease, carries no claim either.
+   * A claim must first wait for pending signals, and another running handler could delay the outcomes meanwhile. A request that must time
+   * out early, within a short lease, carries no claim either.
    */
   readonly #sendWithClaim = async (items: object[], limits: Limits): Promise<SettleResponse | undefined> => {
     if (items.length < this.#concurrency || limits.timeoutMs < this.#connection.timeoutMs) return undefined;

@@ -142,20 +142,6 @@ def test_an_idle_worker_stops_while_the_server_is_down(work, connect, queue):
     worker.stop()
 
 
-@each_route
-def test_the_worker_continues_if_the_server_ignores_the_ids(work, connect, queue, proxy, route):
-    def like_an_older_server(exchange):
-        del exchange.headers["Nixie-Claim"], exchange.headers["Nixie-Reclaim"]
-        proxy.relay_or_lose(exchange)
-
-    proxy.lose_reply(route, FAULTS["502"])
-    proxy.intercept = like_an_older_server
-    queue.batch([{"payload": "good"}] * 5)
-    worker = work(connect(proxy.address, timeout=60))
-    worker.wait_for(lambda: queue.counts()["succeeded"] == 4)
-    assert queue.counts()["processing"] == 1
-
-
 def test_a_reply_that_takes_longer_than_the_timeout_arrives(work, connect, queue, proxy):
     def trickle(exchange):
         status, body = exchange.forward()

@@ -150,23 +150,9 @@ def refuse_as_too_large(exchange):
     exchange.relay()
 
 
-def refuse_for_an_old_node(exchange):
-    """The server gets an unknown ID in place of the item's, so that it changes nothing."""
-    if b'"refused"' not in exchange.body:
-        return exchange.relay()
-    request = json.loads(exchange.body)
-    request["items"] = [item | {"id": 2**50} if item.get("result") == "refused" else item for item in request["items"]]
-    exchange.body = json.dumps(request).encode()
-    exchange.headers.replace_header("Content-Length", str(len(exchange.body)))
-    reply = json.loads(exchange.forward()[1])
-    reply["results"] = [result | {"error": OLD_NODE} if "error" in result else result for result in reply["results"]]
-    return exchange.reply(200, json.dumps(reply).encode())
-
-
 @pytest.mark.parametrize("intercept, omitted", [
-    (refuse_as_too_large, "too_large"), (refuse_for_an_old_node, None),
-    (firewall(413, b"refused"), "too_large"), (firewall(403, b"refused"), None),
-], ids=["413 of the server", "old node", "413 of a proxy", "403 of a proxy"])
+    (refuse_as_too_large, "too_large"), (firewall(413, b"refused"), "too_large"), (firewall(403, b"refused"), None),
+], ids=["413 of the server", "413 of a proxy", "403 of a proxy"])
 def test_a_success_is_repeated_without_its_refused_result(work_in_batches, connect, queue, intercept, omitted):
     """The later jobs show that the worker still has all its slots, and no more."""
     producer, payloads = connect(), ["return json 1", 'return json "refused"'] * 4

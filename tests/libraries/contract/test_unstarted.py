@@ -20,14 +20,11 @@ def count_deaths_at_next_claim(queue):
     return [letter["reason"] for letter in queue.letters()].count("delivery_limit")
 
 
-@pytest.mark.parametrize("is_old_server", [False, True], ids=["current server", "older server"])
-def test_a_claim_that_arrives_after_the_stop_is_released(work, connect, server, queue, is_old_server):
-    """The extension of a running job shows that the shutdown has begun. An older server refuses the member, and counts the delivery."""
+def test_a_claim_that_arrives_after_the_stop_is_released(work, connect, server, queue):
+    """The extension of a running job shows that the shutdown has begun."""
     def delay_claims(exchange):
         if any(item.get("stopping") for item in json.loads(exchange.body or "{}").get("items", ())):
             stopping.set()
-        if is_old_server:
-            exchange.body = exchange.body.replace(b'"unstarted"', b'"not_known"')
         status, body = exchange.forward()
         if b'"late"' in body and exchange.path.endswith("/claim"):
             claimed.set()
@@ -49,7 +46,7 @@ def test_a_claim_that_arrives_after_the_stop_is_released(work, connect, server, 
     assert len(worker.events()) == 1 and queue.read(running)["status"] == "succeeded"
     released = [m for m in queue.all()[1:] if m.get("deliveries")]
     assert {m["status"] for m in released} == {"pending"}
-    assert count_deaths_at_next_claim(queue) == (len(released) if is_old_server else 0)
+    assert count_deaths_at_next_claim(queue) == 0
     assert "not confirmed" not in worker.output.read_text()
 
 

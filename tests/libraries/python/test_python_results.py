@@ -1,4 +1,4 @@
-"""Uids, outcomes and results, and the search for a task that has no uid."""
+"""Uids, outcomes and results."""
 import asyncio
 import concurrent.futures
 import json
@@ -188,13 +188,9 @@ def problem(status, title):
     return {"type": "about:blank", "title": title, "status": status, "detail": ""}
 
 
-OLD_NODE = problem(409, "upgrade incomplete")
-
-
 @pytest.mark.parametrize("status, reply, refused, omitted", [
-    (409, OLD_NODE, b'"result', None), (200, {"results": [{"error": OLD_NODE}]}, b'"result', None),
     (413, problem(413, "too large"), b'"result"', "too_large"), (413, "from a proxy", b'"result"', "too_large"),
-    (403, "from a proxy", b'"result"', "too_large")], ids=["old node", "old node for an item", "request too large", "proxy's limit", "firewall"])
+    (403, "from a proxy", b'"result"', "too_large")], ids=["request too large", "proxy's limit", "firewall"])
 def test_a_success_that_is_refused_is_sent_without_its_result(producer, work, queue, proxy, caplog, status, reply, refused, omitted):
     def intercept(path, forward):
         is_refused = path.endswith("/settle") and refused in next(body for _, sent_to, body in reversed(proxy.requests) if sent_to == path)
@@ -207,44 +203,24 @@ def test_a_success_that_is_refused_is_sent_without_its_result(producer, work, qu
     assert ("a proxy refused the result" in caplog.text) == (reply == "from a proxy")
 
 
-def without_uid(queue, task_id=TASK_ID):
-    """Enqueues a task as release 0.9 did."""
-    return queue.enqueue(json.dumps({"nixie_task_id": task_id}), properties={"message_id": task_id})
-
-
 @pytest.fixture
 def alone(nixie, orders):
-    """A producer and a queue on their own server, because `state` searches all queues."""
+    """A producer and a queue on their own server, because `state` asks all queues."""
     queue = orders()
     with nixie.Client(queue.url) as producer:
         yield producer, queue
 
 
-def test_the_search_takes_the_newest_match(alone):
+def test_a_uuid_names_the_newest_message_with_that_uid(alone):
     producer, queue = alone
-    without_uid(queue)
-    letter = queue.fail(queue.claim(), permanent=True)
-    copy = queue.edit(letter, payload=json.dumps({"nixie_task_id": TASK_ID, "fixed": True}))
-    assert producer.state(TASK_ID).status == "pending"
-    assert producer.cancel("orders", TASK_ID) and queue.read(copy)["status"] == "discarded" == producer.state(TASK_ID).status
-    without_uid(queue.client.queue("a-later-queue"))
-    assert producer.state(TASK_ID).queue == "a-later-queue"
+    queue.enqueue("no uid", properties={"message_id": TASK_ID})
+    assert producer.state(TASK_ID) is None and not producer.cancel("orders", TASK_ID)
+    for name in "orders", "a-later-queue":
+        producer.enqueue(name, "x", uid=TASK_ID)
+        assert producer.state(TASK_ID).queue == name
 
 
-def test_a_search_that_a_mask_makes_inconclusive_raises(nixie, alone):
-    producer, queue = alone
-    without_uid(queue)
-    queue.put(mask=["payload"])
-    for call in lambda: producer.state(TASK_ID), lambda: producer.cancel("orders", TASK_ID):
-        with pytest.raises(nixie.NixieError, match="a mask hides such IDs in the queue orders"):
-            call()
-    without_uid(queue.client.queue("plain"), other := str(uuid.uuid4()))
-    assert producer.state(other).queue == "plain"
-    queue.put(mask=["payload.args"])
-    assert producer.state(str(uuid.uuid4())) is None and producer.cancel("orders", TASK_ID)
-
-
-def test_a_task_with_a_uid_needs_no_search(alone):
+def test_a_mask_does_not_hide_a_task(alone):
     producer, queue = alone
     queue.put(mask=["payload"])
     producer.enqueue("orders", {"nixie_task_id": TASK_ID}, uid=TASK_ID, properties={"message_id": TASK_ID})

@@ -86,9 +86,7 @@ class Tracker:
     def _stored_row(transport: Transport, row: Document, task_id: str) -> Found | None:
         try:
             return Found(row["queue"], _uids.read(transport, row["queue"], task_id))
-        except ApiError as error:
-            if not _lookup.is_unindexed(error):
-                raise
+        except NotFoundError:
             return None
 
     def _on_server(self, task_id: str) -> Found:
@@ -102,26 +100,19 @@ class Tracker:
 
     def _by_uuid(self, task_id: str) -> Found | None:
         """A refusal is raised only if no other queue has the task."""
-        queues, refusal = [], None
+        refusal = None
         for queue in self._queue_names():
-            queues.append(queue)
             try:
                 return Found(queue, _uids.read(self.transport, queue, task_id))
             except NotFoundError:
                 continue
             except ApiError as error:
-                if not (_uids.lacks_index(error) or _lookup.is_forbidden(error)):
+                if not _lookup.is_forbidden(error):
                     raise
                 refusal = error
-        try:
-            match = _lookup.search(self.transport, queues, task_id)
-        except ApiError as error:
-            if not _lookup.is_forbidden(error):  # the role `track` reaches only the index
-                raise
-            if refusal is not None:
-                raise refusal from None
-            return None
-        return None if match is None else self._by_number(match["id"])
+        if refusal is not None:
+            raise refusal
+        return None
 
     def _by_number(self, number: int) -> Found | None:
         try:

@@ -22,7 +22,7 @@ import javax.net.ssl.SSLSocket;
  */
 final class Presence {
     private static final int RETRY_MILLIS = 1000;
-    private static final int REFUSED_MILLIS = 60_000; // for example by an older server
+    private static final int REFUSED_MILLIS = 60_000;
     private static final int SILENCE_MILLIS = 30_000; // the server sends a heartbeat every 10 seconds
 
     private final Transport transport;

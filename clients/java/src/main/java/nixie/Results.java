@@ -45,11 +45,6 @@ final class Results {
         return action.has("result") || action.has("result_omitted");
     }
 
-    /** Returns true if Nixie would accept a success without its result. A server up to 0.9 answers 422. */
-    static boolean isResultRefusal(ApiException refusal) {
-        return refusal.status() == 413 || refusal.status() == 422 || refusal.isFromOldNode();
-    }
-
     /**
      * After a 413, the success says that its result was too large. After another refusal, it has neither member.
      *

@@ -30,8 +30,7 @@ import java.util.concurrent.locks.LockSupport;
  *       can therefore start at once.
  *   <li>The poller long-polls for the free slots. The {@link Settler} sends outcomes and extensions in batches, and claims for the slots
  *       that they free in the same request. The supervisor makes no requests, so a slow server delays no deadline.
- *   <li>A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. An older server has no reclaim, so a claim
- *       in flight is never aborted.
+ *   <li>A claim whose reply is lost keeps its slots until a reclaim has fetched its messages. A claim in flight is never aborted.
  *   <li>Any allocation can fail. An unexpected error in any thread stops the worker, and the supervisor then waits only for running
  *       handlers without a limit. The steps that lead to the end allocate nothing, or are repeated.
  * </ol>
@@ -334,7 +333,7 @@ final class Session {
             long sentAt = System.nanoTime();
             try {
                 JsonNode reply = transport.attempt("POST", path, Map.of("Nixie-Reclaim", claimId), body, "results", timeout);
-                return reply.path("messages"); // missing from an older server, which ignores the header
+                return reply.path("messages");
             } catch (UnavailableException e) {
                 if (Duration.ofNanos(System.nanoTime() - sentAt).compareTo(timeout) >= 0) {
                     timeouts = Math.min(timeouts + 1, RECLAIM_TIMEOUTS_MAX);

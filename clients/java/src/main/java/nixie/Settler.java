@@ -106,15 +106,6 @@ final class Settler {
         return slots;
     }
 
-    /** Returns true if any item had the flag. */
-    private static boolean removeUnstarted(List<Item> batch) {
-        boolean found = false;
-        for (Item item : batch) {
-            found |= item.action.remove("unstarted") != null;
-        }
-        return found;
-    }
-
     /** Returns true if any item had a result. */
     private static boolean dropResults(List<Item> batch, ApiException refusal) {
         boolean found = false;
@@ -135,18 +126,13 @@ final class Settler {
             messages = reply.path("messages");
         } catch (NixieException e) {
             int status = e instanceof ApiException refusal ? refusal.status() : 0;
-            if (status == 422 && removeUnstarted(batch)) { // a server up to 0.9 refuses it
-                settle(batch);
-                return;
-            }
             boolean isRefusedByProxy = e instanceof ApiException refusal && !refusal.isFromNixie;
             if ((status == 413 || isRefusedByProxy) && batch.size() > 1) {
                 settle(batch.subList(0, batch.size() / 2));
                 settle(batch.subList(batch.size() / 2, batch.size()));
                 return;
             }
-            if (e instanceof ApiException refusal && (isRefusedByProxy || Results.isResultRefusal(refusal))
-                    && dropResults(batch, refusal)) {
+            if (e instanceof ApiException refusal && (isRefusedByProxy || status == 413) && dropResults(batch, refusal)) {
                 settle(batch);
                 return;
             }
@@ -180,7 +166,7 @@ final class Settler {
             return false;
         }
         ApiException refusal = Transport.refusal(error.path("status").asInt(), error);
-        if (!Results.isResultRefusal(refusal) || !Results.drop(item.delivery, item.action, refusal)) {
+        if (refusal.status() != 413 || !Results.drop(item.delivery, item.action, refusal)) {
             return false;
         }
         Item repeated = new Item(item.delivery, item.action);

@@ -12,7 +12,6 @@ import java.util.StringJoiner;
 
 /** The requests about a uid, which is an address that a producer chooses for its message. */
 final class Uids {
-    /** Servers up to 0.9 accept the header, but not the member {@code uid}. */
     static final String HEADER = "nixie-uid";
     private static final int MAX_BYTES = 128;
     private static final long POLL_SECONDS = 10; // below the timeouts of common proxies
@@ -91,7 +90,7 @@ final class Uids {
         }
     }
 
-    /** Returns other refusals unchanged. A server up to 0.9 also answers 404, because it lacks the route, but may well have the message. */
+    /** Returns other refusals unchanged. Any other 404 says nothing about the message. */
     private static ApiException markNotFound(ApiException refusal) {
         boolean isNotFound = refusal.isFromNixie && ("no such message".equals(refusal.title) || "no such queue".equals(refusal.title));
         return isNotFound ? new MessageNotFoundException(refusal.title, refusal.detail) : refusal;
