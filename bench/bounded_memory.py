@@ -48,7 +48,7 @@ def point_slow_disk(settings: Any, table: Table) -> None:
 
 def point_steady(settings: Any, table: Table) -> None:
     """The Python library enqueues with its default settings, and each batch succeeds at once."""
-    sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "clients/python"))
+    sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "clients/nixie-queue"))
     seconds = settings.scaled(STEADY_SECONDS)
     with LimitedNixie(settings) as server, importlib.import_module("nixie").Client(server.address) as producer:
         begin, sent = time.monotonic(), 0

@@ -37,7 +37,7 @@ nixie.Worker("jobs", lambda message: os._exit(1), client=nixie.Client(sys.argv[1
 """
 RESTART_SECONDS = 5
 PAGE_SECONDS_MAX = 600
-ENVIRONMENT = {"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT / "clients/python")}
+ENVIRONMENT = {"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT / "clients/nixie-queue")}
 
 
 class AlertingNixie(Nixie):

@@ -32,7 +32,7 @@ nixie.Worker(sys.argv[2], handle, concurrency=int(sys.argv[3]), client=nixie.Cli
 def running(server: Nixie, queue: str, command: list[Any], concurrency: int) -> Iterator[subprocess.Popen[bytes]]:
     server.request("PUT", f"/queues/{queue}", {"lease_seconds": 300})
     with subprocess.Popen([*command, server.address, queue, str(concurrency)], stdout=subprocess.PIPE, bufsize=0,
-                          env={"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT / "clients/python")}) as worker:
+                          env={"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT / "clients/nixie-queue")}) as worker:
         try:
             yield worker
         finally:

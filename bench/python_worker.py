@@ -107,7 +107,7 @@ def point_python(settings: Any, table: Table) -> None:
 
         for concurrency, kind, prefetch in ROWS:
             name = f"concurrency {concurrency}, {kind} queue, prefetch {prefetch}"
-            ours, peers = pairs(settings, runner(NIXIE.replace("HANDLER", "function"), ROOT / "clients/python", nixie.address, concurrency, 15000),
+            ours, peers = pairs(settings, runner(NIXIE.replace("HANDLER", "function"), ROOT / "clients/nixie-queue", nixie.address, concurrency, 15000),
                                 runner(CELERY.replace("QUEUE_TYPE", kind).replace("PREFETCH", str(prefetch)), pinned / "build",
                                        f"amqp://127.0.0.1:{rabbit.server.amqp_port}", concurrency, 5000))
             note(f"{name}: Nixie {spread(ours, '{:,.0f}')}, Celery {spread(peers, '{:,.0f}')}")
@@ -121,7 +121,7 @@ def point_python_release(settings: Any, table: Table) -> None:
     release = pathlib.Path(subprocess.check_output([ROOT / "scripts/released"], text=True).strip())
     with Nixie(settings) as nixie:
         for handler, concurrency in ("function", 8), ("coroutine", 100):
-            ours, released = pairs(settings, *(functools.partial(measure, settings, NIXIE.replace("HANDLER", handler), tree / "clients/python",
+            ours, released = pairs(settings, *(functools.partial(measure, settings, NIXIE.replace("HANDLER", handler), tree / "clients/nixie-queue",
                                                                  nixie.address, concurrency, settings.scaled(15000)) for tree in (ROOT, release)))
             for field, unit in ("rate", "jobs/s"), ("cpu_us", "µs of CPU per job"):
                 new, old = ([getattr(result, field) for result in results] for results in (ours, released))

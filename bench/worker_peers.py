@@ -53,7 +53,7 @@ def point_python_peers(settings: Any, table: Table) -> None:
         sdk.python(pinned)
         run = functools.partial(measure, settings, concurrency=PYTHON_CONCURRENCY, jobs=settings.scaled(PYTHON_JOBS))
         with Nixie(settings) as nixie:
-            ours, peers = pairs(settings, lambda: run(NIXIE.replace("HANDLER", "function"), ROOT / "clients/python", nixie.address),
+            ours, peers = pairs(settings, lambda: run(NIXIE.replace("HANDLER", "function"), ROOT / "clients/nixie-queue", nixie.address),
                                 lambda: run(source, pinned / "build", address))
         add_rates(table, "python-peers", f"empty jobs, concurrency {PYTHON_CONCURRENCY}; peer: {name}", ours, peers)
 

@@ -56,7 +56,7 @@ HEAVY, NOT_HEAVY = ["-m", "heavy"], ["-m", "not heavy"]
 
 # Patterns for `inputs`.
 EVERYTHING = ["*"]
-LIBRARIES = {"python": ["clients/python", "clients/nixie-queue"], "typescript": ["clients/typescript"], "go": ["clients/go"],
+LIBRARIES = {"python": ["clients/nixie-queue"], "typescript": ["clients/typescript"], "go": ["clients/go"],
              "java": ["clients/java"]}
 LIBRARY_INPUTS: dict[str, list[str]] = LIBRARIES | {"all": ["clients"], "none": []}  # by the value of pytest's --library
 SOURCE_INPUTS = {"sqs": LIBRARIES["python"], "kafka": ["examples/demo-kafka"]}

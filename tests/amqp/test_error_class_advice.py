@@ -7,7 +7,7 @@ from lib.server import ROOT
 
 
 def test_the_advised_hook_removes_the_finding(broker, channel, queue, monkeypatch):
-    monkeypatch.syspath_prepend(ROOT / "clients/python")
+    monkeypatch.syspath_prepend(ROOT / "clients/nixie-queue")
     nixie = importlib.import_module("nixie")
     reporter = nixie.Reporter(nixie.Client(f"http://127.0.0.1:{broker.port}"))
 

@@ -14,7 +14,7 @@ class Trials:
     def __init__(self, cli):
         self.cli, self.scratch = cli, cli.tmp / "scratch"
         self.scratch.mkdir()
-        self.env = {"TMPDIR": str(self.scratch), "PYTHONPATH": f"{ROOT}/clients/python", "PYTHONDONTWRITEBYTECODE": "1",
+        self.env = {"TMPDIR": str(self.scratch), "PYTHONPATH": f"{ROOT}/clients/nixie-queue", "PYTHONDONTWRITEBYTECODE": "1",
                     "C_FORCE_ROOT": "1", "QUEUE": cli.queue}
 
     def python(self, source):

@@ -28,7 +28,7 @@ def payloads(env, *command):
 
 
 def test_outbox_sends_each_committed_message_once(env, monkeypatch):
-    monkeypatch.syspath_prepend(ROOT / "clients/python")
+    monkeypatch.syspath_prepend(ROOT / "clients/nixie-queue")
     nixie = importlib.import_module("nixie")
     blocks, recipe = dict(code_blocks(OPTIONS)), {}
     exec(blocks["python"], recipe)

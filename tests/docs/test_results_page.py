@@ -16,7 +16,7 @@ REPORT = "/reports/2026-05.pdf"
 
 @pytest.fixture
 def env(start):
-    return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}", "PYTHONPATH": str(ROOT / "clients/python")}
+    return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}", "PYTHONPATH": str(ROOT / "clients/nixie-queue")}
 
 
 @contextlib.contextmanager

@@ -42,7 +42,7 @@ def test_example_worker_reports_success_and_failure(server_env):
     source = guides.samples("writing-a-worker.md", "python")[0]
     run("enqueue", "emails", "--lines", stdin=b'{"to": "first"}\nnot JSON\n{"to": "last"}\n', env=server_env).check_returncode()
 
-    with subprocess.Popen(["timeout", "60", sys.executable, "-c", source], env=environment({**server_env, "PYTHONPATH": str(ROOT / "clients/python")}),
+    with subprocess.Popen(["timeout", "60", sys.executable, "-c", source], env=environment({**server_env, "PYTHONPATH": str(ROOT / "clients/nixie-queue")}),
                           stdout=subprocess.PIPE, text=True) as worker:
         # The request that claims the last message settles the one before it.
         lines = [worker.stdout.readline(), worker.stdout.readline()]

@@ -90,7 +90,7 @@ class Adapter(abc.ABC):
 
     def python(self, program):
         """Returns the command for a program that imports `nixie` and the pinned packages."""
-        paths = [ROOT / "clients/python"]
+        paths = [ROOT / "clients/nixie-queue"]
         if self.requirements:
             paths.append(ROOT / "tests" / self.requirements / f"build{self.variant}")
         return ["env", "PYTHONPATH=" + ":".join(map(str, paths)), sys.executable, PROGRAMS / program]

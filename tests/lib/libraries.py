@@ -25,7 +25,7 @@ def newest(*paths):
 
 
 def python(program):
-    return ["env", f"PYTHONPATH={CLIENTS / 'python'}", sys.executable, program]
+    return ["env", f"PYTHONPATH={CLIENTS / 'nixie-queue'}", sys.executable, program]
 
 
 def compile_typescript():

@@ -1,4 +1,4 @@
-"""Installs clients/python from a wheel, and runs the programs of its guides."""
+"""Installs clients/nixie-queue from a wheel, and runs the programs of its guides."""
 import shutil
 import subprocess
 import sys
@@ -21,7 +21,7 @@ SHOP_CAUSE = ("PaymentTimeout", "no answer for order bad", "charge (shop.py)")
 AWS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_DEFAULT_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
 
 
-def install(folder, distribution=ROOT / "clients/python"):
+def install(folder, distribution=ROOT / "clients/nixie-queue"):
     """Builds the wheel from a copy, installs it and returns the folder for PYTHONPATH. Nothing is downloaded."""
     source, site = folder / "source", folder / "site-packages"
     shutil.copytree(distribution, source, ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))

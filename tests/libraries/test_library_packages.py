@@ -7,14 +7,13 @@ import pytest
 from lib import runbook, sdk
 
 
-@pytest.mark.parametrize("name, folder", [("nixie-queue", "clients/nixie-queue"), ("nixie", "clients/python")])
 @pytest.mark.parametrize("block", [0, 1], ids=["git", "clone"])
-def test_python(clone, git_url, version, tmp_path, name, folder, block):
+def test_python(clone, git_url, version, tmp_path, block):
     pip = f"{sys.executable} -m pip install --no-index --no-cache-dir --no-build-isolation --target {tmp_path}"
     source = {"CLONE": clone} if block else {"URL": git_url}
-    runbook.run("Install", block=block, page="docs/workers/python.md", replace={"pip install": pip, "clients/nixie-queue": folder, **source})
+    runbook.run("Install", block=block, page="docs/workers/python.md", replace={"pip install": pip, **source})
     distribution, = importlib.metadata.distributions(path=[str(tmp_path)])
-    assert (distribution.name, distribution.version) == (name, version)
+    assert (distribution.name, distribution.version) == ("nixie-queue", version)
     assert runbook.run_commands(f"{sys.executable} -S -c 'import nixie; print(nixie.__version__)'", cwd=tmp_path).strip() == version
 
 

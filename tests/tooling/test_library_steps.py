@@ -10,7 +10,7 @@ STEPS = [step for layer in layers.ALL for step in layers.steps_of(layer)]
 # They check or pack the whole tree, or run the libraries side by side.
 WITH_EVERY_LIBRARY = ["docs", "site", "lint sources", "tooling", "dist *", "libraries all", "release programs", "cluster all libraries"]
 OTHER_USERS = {"python": ["cli python", "amqp python", "asan amqp python", "sources sqs", "demo"]}
-FILES = {"python": "clients/python/nixie/__init__.py", "typescript": "clients/typescript/src/index.ts", "go": "clients/go/go.mod",
+FILES = {"python": "clients/nixie-queue/nixie/__init__.py", "typescript": "clients/typescript/src/index.ts", "go": "clients/go/go.mod",
          "java": "clients/java/pom.xml"}
 
 
@@ -36,7 +36,7 @@ def test_an_edit_repeats_only_the_steps_that_use_the_library(files_by_step, libr
 
 @pytest.mark.parametrize("library", layers.LIBRARIES)
 def test_a_step_has_all_files_of_a_library_or_none(files_by_step, library):
-    code = {file for file in files_by_step["tooling"] if file.startswith(f"clients/{library}/") and not file.endswith(".md")}
+    code = {file for file in files_by_step["tooling"] if file.startswith(layers.LIBRARIES[library][0] + "/") and not file.endswith(".md")}
     assert code and [name for name, files in files_by_step.items() if code & files and code - files] == []
 
 

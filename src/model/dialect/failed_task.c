@@ -3,7 +3,7 @@
 #include "model/dialect/attempt.h"
 #include "model/dialect/workflow.h"
 
-/* The same text is in clients/python/nixie/_final_note.py. */
+/* The same text is in clients/nixie-queue/nixie/_final_note.py. */
 #define FINAL_NOTE "\nThe task has declared this failure final.\n"
 
 static bool is_retry_copy(struct span headers) {

@@ -8,7 +8,7 @@ from lib.contract import COMMANDS, PATIENCE, PROGRAMS, running
 
 
 def django_command():
-    return ["env", f"PYTHONPATH={libraries.CLIENTS / 'python'}:{django_project.packages()}", django_project.interpreter(),
+    return ["env", f"PYTHONPATH={libraries.CLIENTS / 'nixie-queue'}:{django_project.packages()}", django_project.interpreter(),
             PROGRAMS / "django_program.py"]
 
 

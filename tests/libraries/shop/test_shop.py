@@ -18,7 +18,7 @@ TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 
 def python(_folder):
     env, packages, *interpreter, _ = sdk.python(HERE)
-    return [env, f"{packages}:{libraries.CLIENTS}/python", "PYTHONDONTWRITEBYTECODE=1", *interpreter, SHOP / "python/shop.py"]
+    return [env, f"{packages}:{libraries.CLIENTS}/nixie-queue", "PYTHONDONTWRITEBYTECODE=1", *interpreter, SHOP / "python/shop.py"]
 
 
 def typescript(folder):
