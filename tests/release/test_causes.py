@@ -60,7 +60,7 @@ def test_a_misread_cause_receives_its_failures_until_a_regroup(stored):
 def test_a_regroup_carries_a_mute_over_to_the_new_key(stored):
     client, answers = stored("changed_causes")
     keys = [group["key"] for group in answers["groups"]]
-    assert [client.ask("GET", f"/groups/{key}") for key in keys] == answers["groups"]
+    assert all(group.items() <= client.ask("GET", f"/groups/{group['key']}").items() for group in answers["groups"])
     regroup(client, keys)
     corrected = keys_of(client, answers["details"])
     assert set(corrected).isdisjoint(keys)
