@@ -36,6 +36,7 @@ def enqueue(program, queue, uid, text="x", **fields):
 
 def enqueue_all(program, queue, payloads):
     """Each uid is the job's index."""
+    queue.list()  # sets a new server's clock, which would otherwise jump past the jobs' retention
     program.call("batch", queue=queue.name, jobs=[{"text": text, "uid": str(index)} for index, text in enumerate(payloads)])
 
 
