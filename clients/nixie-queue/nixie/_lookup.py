@@ -51,7 +51,7 @@ def read_by_uuid(transport: Transport, uuid: str) -> Document | None:
     for queue in queue_names(transport):
         with contextlib.suppress(NotFoundError):
             found.append(_uids.read(transport, queue, uuid))
-    return max(found, key=itemgetter("id"), default=None)
+    return max(found, key=itemgetter("id")) if found else None
 
 
 def cancel_by_uuid(transport: Transport, queue: str, uuid: str) -> bool:
