@@ -302,7 +302,7 @@ static void read_drops(const struct json *effective, unsigned targeted, struct p
         !(targeted & 1U << REASON_MAX_LENGTH);
 }
 
-/* Adds the limits and delays that other protocols and pattern policies impose. An older server does not report them. */
+/* Adds the limits and delays that other protocols and pattern policies impose. */
 static void read_effective_policy(struct remote *r, const struct given *g, unsigned attempts,
                                   unsigned targeted, struct plan *plan) {
     struct plan_inputs *in = &plan->in;
@@ -573,19 +573,16 @@ static const struct option_spec options[] = {
      .help = "fraction of attempts that fail with a transient error"},
     {.name = "protect",
      .flag = &given.protects,
-     .is_whole = true,
      .help = "assume the policy member protect: retries are suspended in an outage"},
     {.name = "outage-share",
      .value = "SHARE",
      .text = &given.outage_share,
-     .is_whole = true,
      .help = "assume protect with this outage_share (default 0.5)"},
     {.name = "outage-seconds",
      .value = "S",
      .seconds = &given.suspension_s,
      .min = 1,
      .max = OUTAGE_SECONDS_MAX,
-     .is_whole = true,
      .help = "assume protect with this outage_seconds (default 1h)"},
     {.name = "queue",
      .value = "QUEUE",

@@ -115,39 +115,10 @@ static int confirm(const struct cli *cli, const struct json *plan) {
     return code;
 }
 
-/* Servers up to release 0.6 have no plans. */
-static bool refuses_dry_run(const struct remote *r) {
-    const struct json *errors = r->status == 422 ? member_array(r->reply, "errors") : NULL;
-    for (size_t i = 0; i < json_count(errors); i++)
-        if (span_equal_str(reply_text(json_at(errors, i), "field"), "dry_run"))
-            return true;
-    return false;
-}
-
-/* Returns as show_plan does. */
-static int confirm_without_plan(const struct cli *cli) {
-    const char *option = given.id != NULL         ? "--id"
-                         : !given.discards        ? "a seek without --discard"
-                         : given.snapshot != NULL ? "--snapshot"
-                         : given.is_dry_run       ? "--dry-run"
-                                                  : NULL;
-    if (option != NULL) {
-        cli_error(cli, "the server is too old for %s; upgrade the server", option);
-        return remote_exit_code(cli->remote->status);
-    }
-    cli_note(cli, "the server is too old to show a plan of what this seek discards");
-    return given.is_confirmed
-               ? -1
-               : ask_yes(cli, "Permanently discard the queue's messages from before that "
-                              "time, and deliver the later ones again?");
-}
-
 /* Returns -1 if the seek may run, and otherwise the exit code. */
 static int show_plan(const struct cli *cli, const struct target *t, int64_t *ret_fence) {
     struct remote *r = cli->remote;
     send_request(r, t, true, OPTION_NOT_GIVEN);
-    if (refuses_dry_run(r))
-        return confirm_without_plan(cli);
     const int code = remote_check(r, t->queue);
     if (code >= 0)
         return code;
@@ -197,23 +168,17 @@ static int run_seek(struct cli *cli, char **args) {
 static const struct option_spec options[] = {
     {.name = "discard",
      .flag = &given.discards,
-     .is_whole = true,
      .help = "also discard the unfinished messages from before that point, permanently"},
     {.name = "id",
      .value = "ID",
      .text = &given.id,
-     .is_whole = true,
      .help = "resend only the message with this id or webhook-id"},
     {.name = "snapshot",
      .value = "NAME",
      .text = &given.snapshot,
      .max = LIMIT_QUEUE_NAME,
-     .is_whole = true,
      .help = "seek to a snapshot, named as in nixie queues"},
-    {.name = "dry-run",
-     .flag = &given.is_dry_run,
-     .is_whole = true,
-     .help = "print the plan, and change nothing"},
+    {.name = "dry-run", .flag = &given.is_dry_run, .help = "print the plan, and change nothing"},
     OPTION_REASON(&given.reason),
     OPTION_YES(&given.is_confirmed),
     OPTION_END,
