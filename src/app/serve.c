@@ -140,7 +140,8 @@ static void on_serving_turn(struct serve *v) {
         loop_again(v->service.loop);
     plan_due(v, now, MIN(MIN(due, fronts_due), MIN(MIN(dispatch_due, consumers_due), v->trim_at)));
     history_turn(v->service.history, now);
-    if (engine_upgrade_letters(v->service.engine) || engine_regroup_step(v->service.engine, now))
+    if (engine_upgrade_letters(v->service.engine, now) ||
+        engine_regroup_step(v->service.engine, now))
         loop_again(v->service.loop);
     if (engine_sort_retrying(v->service.engine, now))
         loop_again(v->service.loop);

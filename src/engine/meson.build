@@ -1,4 +1,5 @@
 hot_sources += files(
+  'admin/cause_upgrade.c',
   'admin/clock_guard.c',
   'admin/engine.c',
   'admin/queue_views.c',

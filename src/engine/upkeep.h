@@ -35,8 +35,8 @@ bool engine_clean(struct engine *e);
 /* True if its steps have not kept up with the writers. */
 bool engine_compaction_is_behind(const struct engine *e);
 
-/* One bounded step of assigning older dead letters to their source queues; true as for engine_clean. */
-bool engine_upgrade_letters(struct engine *e);
+/* One bounded step of assigning older dead letters to their source queues and to current causes; true as for engine_clean. */
+bool engine_upgrade_letters(struct engine *e, int64_t now);
 
 /* One bounded step of moving dead letters after a merge, split or regroup; true as for engine_clean. */
 bool engine_regroup_step(struct engine *e, int64_t now);

@@ -400,10 +400,6 @@ struct record_pattern {
 #define GROUP_MINUTES 60
 #define GROUP_HOURS 24
 #define GROUP_VERSIONS_STORED 16
-#define GROUP_SIGNATURE_FORMAT 4
-#define GROUP_RULES_FORMAT 4
-#define GROUP_VERSION_IDS_FORMAT 5
-#define GROUP_ACKNOWLEDGEMENT_FORMAT 11
 
 struct group_version {
     struct span name;
@@ -429,18 +425,18 @@ struct record_group {
     struct span title, error_class, owner, note;
     /* Name of the queue where its letters failed, if that is not `queue`. Format 3. */
     struct span source;
-    /* From GROUP_SIGNATURE_FORMAT; see diagnosis/fingerprint/cause.h. `site` is 0 without a signature. */
+    /* From format 4; see diagnosis/fingerprint/cause.h. `site` is 0 without a signature. */
     uint64_t site;
     uint32_t lines;
     struct span pattern, culprit;
-    /* From GROUP_RULES_FORMAT. */
+    /* From format 4. */
     struct group_rules rules;
     uint64_t moved_in_seq; /* a dead_seq that was allocated when a letter was last moved here */
     int64_t announce_at;   /* as in struct group_view */
-    /* From GROUP_VERSION_IDS_FORMAT. Without them, the id of a version is its index. */
+    /* From format 5. Without them, the id of a version is its index. */
     bool has_version_ids;
     uint8_t version_ids[GROUP_VERSIONS_STORED];
-    /* From GROUP_ACKNOWLEDGEMENT_FORMAT. The duration of its acknowledgement, if a person has given one; otherwise 0. */
+    /* From format 11. The duration of its acknowledgement, if a person has given one; otherwise 0. */
     int64_t acknowledged_ms;
 };
 

@@ -15,7 +15,7 @@ enum regroup_task {
 /* Only the primary group of a cause has rules. Causes are named by key; 0 = none. */
 struct group_rules {
     bool is_muted, is_merge_target;
-    bool is_retired; /* its key is of an earlier version, and receives no more failures */
+    bool is_retired; /* an earlier version of the grouping made its key */
     enum regroup_task task;
     uint64_t merged_into, split_from;
     struct span split_by;

@@ -1,6 +1,5 @@
 /* Fingerprints of any bytes: after a byte for the reason, queue NUL own fingerprint NUL class NUL
- * message NUL detail. What is made of them is bounded, one line, UTF-8 if they are, and the same
- * again. */
+ * message NUL detail. What is made of them is bounded, one line, and UTF-8 if they are. */
 #include "diagnosis/fingerprint/cause.h"
 #include "diagnosis/fingerprint/safe_title.h"
 #include "diagnosis/fingerprint/title.h"
@@ -32,49 +31,14 @@ static void check_line(struct span line, bool is_utf8) {
     assert(line.n == 0 || (line.p[0] != ' ' && line.p[line.n - 1] != ' '));
 }
 
-static void check_message(struct span message) {
-    struct buf out, again;
-    buf_init(&out, FINGERPRINT_NORMAL_MAX);
-    buf_init(&again, FINGERPRINT_NORMAL_MAX + 5);
-    message_normalise(message, &out);
-    check_line(buf_span(&out), span_is_utf8(message));
-
-    buf_add_str(&again, "<n>, ");
-    message_normalise(message, &again);
-    struct span added = span_of(again.p + 5, again.n - 5);
-    assert(span_equal(buf_span(&out), added));
-    buf_clear(&again);
-    if (!message_normalise_v2(message, &again))
-        assert(span_equal(buf_span(&out), buf_span(&again)));
-    check_line(buf_span(&again), span_is_utf8(message));
-    buf_release(&out);
-    buf_release(&again);
-}
-
-static void check_frames(struct span detail) {
-    enum { FRAME_BYTES_MAX = 160 + 1 + 64 + 1 };
-    struct buf out;
-    buf_init(&out, FINGERPRINT_FRAMES * FRAME_BYTES_MAX);
-    detail_frames(detail, &out);
-    size_t lines = 0;
-    for (size_t i = 0; i < out.n; i++)
-        lines += out.p[i] == '\n';
-    assert(lines <= FINGERPRINT_FRAMES && (out.n == 0 || out.p[out.n - 1] == '\n'));
-    buf_release(&out);
-}
-
 static void check_key(const struct failure_facts *f) {
     struct failure_cause cause;
     cause_read(f, &cause);
-    const uint64_t keys[] = {fingerprint_v1(f), fingerprint_v2(f), cause.key};
-    assert(keys[0] == fingerprint_v1(f) && keys[1] == fingerprint_v2(f));
-    for (size_t i = 0; i < 3; i++) {
-        char text[GROUP_KEY_SIZE];
-        uint64_t parsed;
-        group_key_write(keys[i], text);
-        bool is_key = group_key_parse(span_str(text), &parsed);
-        assert(keys[i] != 0 && is_key && parsed == keys[i]);
-    }
+    char text[GROUP_KEY_SIZE];
+    uint64_t parsed;
+    group_key_write(cause.key, text);
+    const bool is_key = group_key_parse(span_str(text), &parsed);
+    assert(is_key && parsed == cause.key);
 }
 
 /* The queue's name serves as the payload. */
@@ -129,8 +93,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     check_title(&f);
     f.fingerprint = span_of(NULL, 0);
     check_key(&f);
-    check_message(f.error);
-    check_message(f.detail);
-    check_frames(f.detail);
     return 0;
 }

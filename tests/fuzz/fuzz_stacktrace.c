@@ -32,7 +32,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     assert(reads_alike_with_cache(text));
     const struct trace_frame *f = trace_culprit(&t);
     assert(f == NULL || !is_utf8 || (span_is_utf8(f->function) && span_is_utf8(f->file)));
-    (void)trace_parse_legacy(text, NULL, &t);
     (void)trace_parse_dotnet_headings(text, &t);
     struct buf storage = {.max = 1024};
     const struct span shortened = trace_fit(text, 1024, &storage);

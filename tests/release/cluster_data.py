@@ -8,6 +8,7 @@ The archives stored/cluster/COMMIT.tar.xz have a cluster of each of the KINDS:
 """
 from lib.cluster import wait_until
 
+from .causes import await_regroup
 from .storage import Plain, picture
 from .stored_data import NOW, queue_answers
 
@@ -28,6 +29,7 @@ def wait_until_leading(server):
 
 def state(commit, server, kind, project):
     """A trimmed cluster has the release's whole workload, and the other only its part over HTTP and AMQP."""
+    await_regroup(Plain(server, now=NOW))
     result = queue_answers(commit, server, project) if kind == "trimmed" else picture(Plain(server, now=NOW))
     for queue in result["queues"].values():
         queue.pop("no_worker_since", None)  # measured from the start of the server

@@ -10,6 +10,7 @@ from lib.kafka_client import single_broker
 from lib.server import ROOT, Server
 
 from .archives import unpack
+from .causes import await_regroup
 from .checkpoints import compact
 from .special_data import FLAGS
 from .storage import Plain
@@ -63,6 +64,6 @@ def stored(request, tmp_path):
                 compact(tmp_path / "data", answers["now"])
             server = stack.enter_context(Server(tmp_path / "data", *FLAGS))
             client = stack.enter_context(contextlib.closing(Plain(server, now=answers["now"])))
-            client.ask("GET", "/queues")  # sets the clock
+            await_regroup(client)  # also sets the clock
             return client, answers
         yield open_archive

@@ -25,8 +25,9 @@ from lib.server import environment
 from lib.storage import SMALL, fill, server_env
 
 from .archives import archive, pack
+from .causes import causes
 from .conftest import VERSIONS, Released, build
-from .special_data import FLAGS, FULL_DISK, key_after_limit, keys_of, pager_flags, review
+from .special_data import FLAGS, FULL_DISK, fail, key_after_limit, keys_of, pager_flags, review
 from .storage import Plain, kill
 from .topics import save_topic
 
@@ -273,6 +274,68 @@ def missing_node(program, folder):
         shutil.rmtree(folder / "c")
         [page] = bodies(site.pager)
         return {"seconds": site.seconds, "page": page}
+
+
+def decide_about_old_keys(client, failures, letters):
+    def change(name, **members):
+        client.ask("PATCH", f"/groups/{letters[name][1]}", members)
+
+    def await_moves():
+        eventually(lambda: not any("regrouping" in group for group in client.ask("GET", "/groups?all=yes")["groups"]))
+
+    for name in "current", "current target":
+        failures[name] = {"queue": "mail", "error_class": name}
+    failures["fingerprint"] = {"queue": "mail", "error_class": "Own", "fingerprint": "own"}
+    letters |= {name: fail(client, **failures[name]) for name in failures.keys() - letters.keys()}
+    for name in "muted", "404", "no letters", "target":
+        change(name, muted=True, owner="ann", note=f"about {name}")
+    change("acknowledged", state="acknowledged", note="known")
+    change("customer 1", note="ticket 1")
+    change("customer 3", note="ticket 3")
+    client.ask("POST", f"/queues/mail/messages/{letters.pop('no letters')[0]}/discard", {"why": "fixed"})
+    for name, target in ("merged", "target"), ("into current", "current target"), ("current", "old target"), ("retired", "retired target"):
+        change(name, merged_into=letters[target][1])
+    change("split fr", split_by="payload.country")
+    await_moves()
+    part = client.ask("GET", f"/messages/{letters['split de'][0]}")["death"]["group"]
+    client.ask("PATCH", f"/groups/{part}", {"merged_into": letters["target"][1]})
+    client.ask("POST", "/queues/regrouped/regroup", {})
+    await_moves()
+
+    alerts = [{"kind": kind, "url": "https://alerts.example/"} for kind in ("new_group", "regressed_group", "objective")]
+    payments = client.queue("payments")
+    payments.put(objectives={"dead_share": 0}, alerts=alerts)
+    review(payments, 60)
+    fail(client, **failures["paged"])
+    for seconds in 120, 180:
+        review(payments, seconds)
+    return client.ask("POST", "/redrives", {"queue": "jobs", "filter": f"group:{letters['job 0'][1]}", "sample": 1, "hold": True})["id"]
+
+
+@written_by("0.11")
+def decisions_about_old_keys(program, folder):
+    """Release 0.1 has made the causes, and people have dealt with them in 0.11. The answers have each letter and cause after that."""
+    trace = python("HTTPError: failed")
+    failures = {
+        **{name: {"queue": "mail", "error_class": name}
+           for name in ("muted", "acknowledged", "no letters", "merged", "target", "into current", "old target")},
+        **{f"customer {n}": {"queue": "mail", "error_class": "Missing", "error": f"No such customer: cus_{customer}"}
+           for n, customer in enumerate(["thSdddxHxjMTFa", "NffrFeUfNV2Hib", "hYbXqLmZxTpWvc"], 1)},
+        **{status: {"queue": "mail", "error_class": "HTTPError", "error": f"HTTP {status}", "detail": trace} for status in ("404", "503")},
+        **{f"split {country}": {"queue": "mail", "error_class": "Split", "country": country} for country in ("de", "fr", "it")},
+        **{name: {"queue": "regrouped", "error_class": name} for name in ("retired", "retired target")},
+        **{f"job {n}": {"queue": "jobs", "error_class": "Job"} for n in range(3)},
+        "paged": {"queue": "payments", "error_class": "Paged"},
+    }
+    first = build(COMMITS["0.1"]) / "build/nixie"
+    letters = with_server(lambda client: {name: fail(client, **failure) for name, failure in failures.items()})(first, folder)
+    del letters["now"]
+
+    def decide(client):
+        job = decide_about_old_keys(client, failures, letters)
+        return {"failures": failures, "job": job, "ids": {name: number for name, (number, _) in letters.items()},
+                "keys": {name: key for name, (_, key) in letters.items()}, **causes(client)}
+    return with_server(decide)(program, folder)
 
 
 def main():

@@ -15,6 +15,13 @@ def keys_of(client, details):
     return [client.ask("GET", f"/messages/{client.kill('mail', 'x', detail=detail)}")["death"]["group"] for detail in details]
 
 
+def fail(client, queue, error_class, error="no answer within 5 ms", country="fr", **members):
+    """Returns the ID of a new letter, and the key of its cause."""
+    payload = json.dumps({"country": country})
+    number = client.kill(queue, payload, error_class=error_class, error=error, **{"detail": "", **members})
+    return number, client.ask("GET", f"/messages/{number}")["death"]["group"]
+
+
 def key_after_limit(client, error_class, reason):
     """The cause key of a new letter that exhausts that limit."""
     client.ask("PUT", "/queues/mail", {"max_retries": 5, "max_deliveries": 2, "backoff": {"kind": "fixed", "base_seconds": 0}})

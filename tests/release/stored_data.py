@@ -15,6 +15,7 @@ from lib.source_client import SourceClient
 from lib.sqs import Raw
 
 from . import protocol_data, source_data, sqs_data
+from .causes import await_regroup
 from .checkpoints import SMALL_SEGMENTS, checked_server, compact
 from .conftest import VERSIONS, releases_since
 from .storage import Plain, picture
@@ -46,6 +47,7 @@ def opened(data, start_from="log", *flags, now=NOW, defaults=WITHOUT_OBJECTIVES)
 def queue_answers(commit, server, project):
     """Reads the state in every protocol of the release. `project` is the name of the Pub/Sub project."""
     client = Plain(server, now=NOW)
+    await_regroup(client)
     answers = picture(client)
     if commit in SINCE_0_3:
         answers |= protocol_data.snapshot(server, project, NOW) | {"/topics": client.ask("GET", "/topics")}
@@ -68,7 +70,9 @@ def history_answers(server):
 
 
 def source_answers(server, now, ids):
-    groups = Plain(server, now=now).ask("GET", "/groups?all=yes")  # also sets the clock
+    client = Plain(server, now=now)
+    await_regroup(client)  # also sets the clock
+    groups = client.ask("GET", "/groups?all=yes")
     return source_data.snapshot(SourceClient(server), ids) | {"groups": groups}
 
 

@@ -15,6 +15,7 @@ from lib.sqs import Raw
 from lib.storage import restore
 
 from .archives import unpack
+from .causes import await_regroup
 from .conftest import RELEASES
 from .sqs_data import ARN, ATTRIBUTES, receive, send
 from .storage import Plain, differences, picture
@@ -104,6 +105,7 @@ def continue_over_sqs(server, answers):
 @starts(RELEASES)
 def test_clients_continue(commit, start_from, answers, tmp_path):
     with opened(tmp_path / "data", start_from, now=NOW) as server:
+        await_regroup(Plain(server, now=NOW))
         continue_over_http(server, answers)
         continue_over_amqp(server)
         before = picture(Plain(server, now=NOW))

@@ -10,6 +10,7 @@ from lib.server import WITHOUT_OBJECTIVES, Server, run
 
 from . import protocol_data
 from .archives import unpack
+from .causes import regrouped_queues
 from .checkpoints import compact_all
 from .cluster_data import KINDS, flags, state, wait_until_leading
 from .special_data import pager_flags
@@ -28,7 +29,8 @@ def test_topic_and_node_directory(commit, kind, broker, tmp_path):
         with Server(data, *flags(broker, topic, node), "--payload-max", "64K", "--outbound", "off", *WITHOUT_OBJECTIVES,
                     amqp="127.0.0.1:0") as server:
             wait_until_leading(server)
-            assert "\n".join(differences(expected, state(commit, server, kind, answers["project"]))) == ""
+            actual = state(commit, server, kind, answers["project"])
+            assert "\n".join(differences(regrouped_queues(commit, expected, actual), actual)) == ""
             then(server)
         assert not list(data.glob("aside-*")) and run("log", "check", data).returncode == 0
 

@@ -3,7 +3,6 @@ import pytest
 
 from lib.client import at
 from lib.guards import ids
-from lib.observe import eventually
 from lib.server import run
 
 from .storage import kill
@@ -13,9 +12,8 @@ RETENTION = {"retention": {"dead_seconds": 100}}
 
 def test_moved_letters_get_their_source(stored):
     client, answers = stored("moved_letters")
-    eventually(client.queue("mails").letters)
-    assert sorted((g["queue"], g["title"], g["count"], g["total"]) for g in client.groups()) == [
-        ("mails", "shared", 1, 1), ("orders", "one source", 1, 1), ("orders", "shared", 1, 1)]
+    assert sorted((g["queue"], g["title"], g["count"], g["note"]) for g in client.groups()) == [
+        ("mails", "shared", 1, None), ("orders", "one source", 1, "known"), ("orders", "shared", 1, None)]
     assert client.group(answers["key"])["note"] == "known"
     assert client.queue("orders").replay(answers["first"])["max_retries"] == 2
     dlq = client.queue("dlq")

@@ -11,10 +11,11 @@ from lib.storage import restore
 
 from . import protocol_data, source_data
 from .archives import unpack
+from .causes import BEGUN, await_regroup, causes, regrouped_queues, regrouped_source
 from .conftest import RELEASES
 from .storage import ERROR, Plain, differences
-from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_9, SINCE_0_10, defaults_answers, history_answers, opened,
-                          outbox_answers, queue_answers, source_answers, starts)
+from .stored_data import (NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, SINCE_0_5, SINCE_0_9, SINCE_0_10, defaults_answers, history_answers,
+                          opened, outbox_answers, queue_answers, source_answers, starts)
 
 
 @pytest.fixture
@@ -23,9 +24,9 @@ def answers(commit, tmp_path):
     return unpack(commit, tmp_path)
 
 
-def assert_same_queues(commit, server, answers):
-    expected = protocol_data.expected_today(commit, answers["queues"])
-    assert list(differences(expected, queue_answers(commit, server, answers["project"]))) == []
+def queue_differences(commit, server, answers):
+    actual = queue_answers(commit, server, answers["project"])
+    return list(differences(regrouped_queues(commit, protocol_data.expected_today(commit, answers["queues"]), actual), actual))
 
 
 @starts(RELEASES)
@@ -34,7 +35,7 @@ def test_data_directory(commit, start_from, answers, tmp_path):
         if commit in SINCE_0_2:
             assert all(sum(series["deaths"]) > 0 for series in answers["history"])
             assert list(differences(answers["history"], history_answers(server))) == []
-        assert_same_queues(commit, server, answers)
+        assert queue_differences(commit, server, answers) == []
 
         # No reply lists idempotency keys or waiting error reports, so they are checked by their effects.
         client = Plain(server, now=NOW)
@@ -52,16 +53,33 @@ def test_data_directory(commit, start_from, answers, tmp_path):
 @pytest.mark.parametrize("commit", RELEASES)
 def test_the_built_in_objectives_change_only_the_verdicts(commit, answers, tmp_path):
     with opened(tmp_path / "data", defaults=()) as server:
-        found = differences(protocol_data.expected_today(commit, answers["queues"]), queue_answers(commit, server, answers["project"]))
+        found = queue_differences(commit, server, answers)
         assert [line for line in found if not re.match(r"\.queues\.[^:]*\.(objectives|health)\.", line)] == []
         assert Plain(server, now=NOW).ask("GET", "/queues/jobs")["objectives"]["triage_seconds"] == 86400
+
+
+@pytest.mark.parametrize("commit", RELEASES)
+def test_causes_are_regrouped_at_most_once_and_receive_new_failures(commit, answers, tmp_path):
+    with opened(tmp_path / "data") as server:
+        client = Plain(server, now=NOW)
+        await_regroup(client)
+        assert (BEGUN in server.stderr()) == (commit not in SINCE_0_5)
+        before = causes(client)
+        client.close()
+        server.restart(kill=True)
+        await_regroup(client)
+        assert BEGUN not in server.stderr() and causes(client) == before
+
+        [known] = [group for group in client.ask("GET", "/groups?q=queue:jobs")["groups"] if "for order" in group["title"]]
+        number = client.kill("jobs", "x", error="no answer for order 99 within 5 ms")
+        assert (client.ask("GET", f"/messages/{number}")["death"]["group"], known["note"]) == (known["key"], "ticket 812")
 
 
 @pytest.mark.parametrize("commit", SINCE_0_2)
 def test_backup(commit, answers, tmp_path):
     restore(tmp_path / "backup", tmp_path / "restored")
     with opened(tmp_path / "restored") as server:
-        assert_same_queues(commit, server, answers)
+        assert queue_differences(commit, server, answers) == []
 
 
 @pytest.mark.parametrize("commit", SINCE_0_3)
@@ -85,7 +103,8 @@ def test_source(commit, start_from, answers, tmp_path):
     expected = source_data.expected_today(commit, answers["source"])
     assert [message["status"] for message in expected["messages"]] == source_data.STATUSES
     with opened(tmp_path / "source", start_from, now=answers["source arguments"]["now"]) as server:
-        assert list(differences(expected, source_answers(server, **answers["source arguments"]))) == []
+        actual = source_answers(server, **answers["source arguments"])
+        assert list(differences(regrouped_source(commit, expected, actual), actual)) == []
 
 
 @starts(SINCE_0_9)

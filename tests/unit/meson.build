@@ -165,7 +165,6 @@ unit_tests = [
   'sources',
   'source_monitoring',
   'space',
-  'stack_trace',
   'stream',
   'consumers',
   'system_memory',

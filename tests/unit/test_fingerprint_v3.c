@@ -125,7 +125,7 @@ static void keys_never_change(void) {
     CHECK(strcmp(text, "v3:a87376ea748") == 0);
     CHECK(group_key_parse(span_str(text), &parsed) && parsed == key);
     const struct failure_facts *own = FACTS(.fingerprint = TEXT("own"), .error = TEXT("x"));
-    CHECK(key_of(own) == fingerprint_v1(own));
+    CHECK(key_of(own) == fingerprint_key(own->queue, own->fingerprint));
 }
 
 /* The title of a group with a letter of `first`, and one of `second` unless that is NULL. */

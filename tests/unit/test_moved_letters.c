@@ -485,20 +485,6 @@ static void waits_for_a_route(void) {
     rig_end(&r);
 }
 
-/* While an older node is in the cluster, no source is stored; it is assigned afterwards. */
-static void gets_its_source_after_a_rolling_upgrade(void) {
-    struct rig r;
-    begin(&r);
-    log_limit_format(r.log, 2);
-    send_and_die(&r, "Timeout", "late");
-    CHECK(!engine_upgrade_letters(r.engine));
-    CHECK(letters(&r, "work", NULL) == 0 && letters(&r, "dlq", NULL) == 1);
-    log_limit_format(r.log, 3);
-    CHECK(!engine_upgrade_letters(r.engine));
-    CHECK(letters(&r, "work", NULL) == 1 && letters(&r, "dlq", NULL) == 1);
-    rig_end(&r);
-}
-
 int main(void) {
     RUN(keeps_its_cause);
     RUN(is_consumed_like_any_message);
@@ -515,6 +501,5 @@ int main(void) {
     RUN(takes_what_was_sent_there);
     RUN(stays_without_an_origin);
     RUN(waits_for_a_route);
-    RUN(gets_its_source_after_a_rolling_upgrade);
     return check_done();
 }

@@ -50,12 +50,6 @@ static void does_not_reach_other_traces_through_the_cache(void) {
     CHECK(reads_as(TWO_FRAMES, LIBRARY));
 }
 
-static void release_0_4_ignores_it(void) {
-    struct trace t;
-    CHECK(trace_parse_legacy(span_str(SHOP TRACE(SITE "/shop/a.py")), NULL, &t));
-    CHECK(trace_culprit(&t) == NULL);
-}
-
 static bool restores(const char *original, const char *masked, const char *expected) {
     struct buf out = {.max = SIZE_MAX};
     preamble_restore_labels(span_str(original), span_str(masked), &out);
@@ -76,7 +70,6 @@ int main(void) {
     RUN(a_nested_dependency_stays_a_library);
     RUN(counts_only_at_the_start);
     RUN(does_not_reach_other_traces_through_the_cache);
-    RUN(release_0_4_ignores_it);
     RUN(only_the_labels_are_restored);
     return check_done();
 }

@@ -6,8 +6,10 @@
 #define RIG_SEGMENT_BYTES LOG_SEGMENT_BYTES_MIN
 #include "topology_rig.h"
 
+#include "engine/inspect/causes/regroup.h"
 #include "engine/letter_leases.h"
-#include "engine/store/context.h"
+#include "engine/store/append.h"
+#include "engine/store/transition.h"
 #include "sources/runner/batch.h"
 
 enum { SEEDS = 6, STEPS = 200, CLASSES = 4, COUNTRIES = 3, QUEUES = 3, NOT_MERGED = -1 };
@@ -243,35 +245,70 @@ static void each_check_has_a_negative_control(void) {
 
 /* -- scenarios --------------------------------------------------------------------------------- */
 
-static void regroup_separates_what_an_earlier_version_merged(void) {
-    begin();
-    log_limit_format(rig.log, 3);
-    struct rig_death d = {.queue = "moving", .class = "HTTPError", .permanent = true};
-    uint64_t missing, unavailable, later;
-    d.error = "404 Not Found";
-    d.detail = "Traceback (most recent call last):\n  File \"/app/a.py\", line 1, in call\n";
-    rig_die(&rig, &d, 1, &missing);
-    d.error = "503 Service Unavailable";
-    rig_die(&rig, &d, 1, &unavailable);
-    const uint64_t old = key_of(missing);
-    CHECK_EQ(key_of(unavailable), old);
-    CHECK(split(old, "payload.country") == ERR_OLD_NODE);
-    CHECK(engine_regroup(rig.engine, rig.now, s("moving"), &ann, &(uint64_t){0}) == ERR_OLD_NODE);
+static void finish_upgrade(void) {
+    while (engine_upgrade_letters(rig.engine, rig.now))
+        rig_commit(&rig);
+    rig_commit(&rig);
+    CHECK(!rig.engine->is_upgrading_causes);
+}
 
-    log_limit_format(rig.log, GROUP_RULES_FORMAT);
-    CHECK(change(old, (struct group_change){.has_owner = true, .owner = s("bob")}) == OK);
-    regroup("moving");
+static uint64_t die_with(const char *error, const char *fingerprint) {
+    const struct rig_death d = {.queue = "plain",
+                                .class = "HTTPError",
+                                .error = error,
+                                .fingerprint = fingerprint,
+                                .permanent = true};
+    uint64_t id;
+    rig_die(&rig, &d, 1, &id);
+    return id;
+}
+
+/* Stores letters with two errors in one cause that has a key of version 1, and restarts. Returns that key. */
+static uint64_t store_outdated_cause(uint64_t *ids, size_t count) {
+    const struct group *g = group_at(&rig.engine->st, letter_of(die_with("x", "old"))->group);
+    struct record_group image = g->image;
+    image.is_explicit = false;
+    emit_group(rig.engine, &image);
+    for (size_t i = 0; i < count; i++, rig.now++)
+        ids[i] = die_with(i % 2 ? "503 Service Unavailable" : "404 Not Found", NULL);
+    for (size_t i = 0; i < count; i++) {
+        struct record_state r = change_of(rig.engine, slot_of(ids[i]), rig.now, EVENT_NONE);
+        r.image.letter.group = g->number;
+        log_frame_begin(rig.log, state_bytes(&r));
+        append_state(rig.engine, &r);
+        log_frame_end(rig.log);
+    }
+    rig_commit(&rig);
     topology_restart(&rig);
+    return image.key;
+}
+
+static void an_upgrade_is_bounded_resumes_and_happens_once(void) {
+    begin();
+    uint64_t ids[120];
+    const uint64_t old = store_outdated_cause(ids, 120);
+    CHECK(change(old, (struct group_change){.has_owner = true, .owner = s("bob")}) == OK);
+    CHECK(engine_upgrade_letters(rig.engine, rig.now));
+    CHECK(cause(old).count > 1 && cause(old).count < 121);
+    rig_commit(&rig);
+    topology_restart(&rig);
+    finish_upgrade();
+    CHECK(cause(old).count == 1 && cause(old).rules->successor_count == 2);
+    for (size_t i = 0; i < 2; i++)
+        CHECK(cause(key_of(ids[i])).count == 60 &&
+              span_equal_str(cause(key_of(ids[i])).owner, "bob"));
+    CHECK_EQ(key_of(die_with("404 Not Found", NULL)), key_of(ids[0]));
+    topology_restart(&rig);
+    CHECK(!engine_upgrade_letters(rig.engine, rig.now) && log_unsynced_bytes(rig.log) == 0);
+    rig_end(&rig);
+}
+
+static void a_merge_of_fingerprints_needs_no_upgrade(void) {
+    begin();
+    CHECK(merge(key_of(die_with("x", "one")), key_of(die_with("x", "two"))) == OK);
     finish_pass();
-    const struct group_view before = cause(old), after = cause(key_of(unavailable));
-    CHECK(before.count == 0 && before.total == 2 && before.rules->successor_count == 2);
-    CHECK(before.rules->successors[0] == key_of(missing) &&
-          before.rules->successors[1] == after.key);
-    CHECK(after.count == 1 && span_equal_str(after.owner, "bob"));
-    CHECK(change(old, (struct group_change){.has_muted = true, .is_muted = true}) ==
-          ERR_WRONG_STATE);
-    rig_die(&rig, &d, 1, &later);
-    CHECK_EQ(key_of(later), key_of(unavailable));
+    topology_restart(&rig);
+    CHECK(!engine_upgrade_letters(rig.engine, rig.now) && log_unsynced_bytes(rig.log) == 0);
     rig_end(&rig);
 }
 
@@ -377,7 +414,8 @@ static void a_split_applies_to_each_letter_of_a_collected_batch(void) {
 int main(void) {
     RUN(rules_hold_through_restarts_and_compaction);
     RUN(each_check_has_a_negative_control);
-    RUN(regroup_separates_what_an_earlier_version_merged);
+    RUN(an_upgrade_is_bounded_resumes_and_happens_once);
+    RUN(a_merge_of_fingerprints_needs_no_upgrade);
     RUN(a_pass_is_bounded_and_resumes_after_a_restart);
     RUN(a_moved_letter_keeps_its_lease_and_its_job);
     RUN(causes_with_decisions_are_not_evicted);

@@ -65,7 +65,7 @@ static uint64_t hash_file(struct span path, uint64_t seed) {
 
 /* Hashes the innermost distinct frames. Their order does not count, because a recursion can overflow in any
  * of its functions. */
-static uint64_t hash_frames(const struct trace *t, bool is_legacy, uint32_t *ret_lines) {
+static uint64_t hash_frames(const struct trace *t, uint32_t *ret_lines) {
     const bool has_application = trace_key_frames(t, t->chain) != &t->chain->other;
     const bool needs_file =
         t->language != TRACE_JVM && t->language != TRACE_DOTNET && t->language != TRACE_GO;
@@ -75,8 +75,7 @@ static uint64_t hash_frames(const struct trace *t, bool is_legacy, uint32_t *ret
     for (const struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
         const struct trace_frames *frames = trace_key_frames(t, x);
         for (size_t i = 0; i < frames->count && count < FRAMES_HASHED; i++) {
-            const struct trace_frame f =
-                is_legacy ? frames->items[i] : bundle_stable_frame(t, frames->items[i]);
+            const struct trace_frame f = bundle_stable_frame(t, frames->items[i]);
             hashes[count] =
                 hash_function(f.function, t->language, needs_file ? hash_file(f.file, 0) : 0);
             size_t first = 0;
@@ -220,11 +219,11 @@ static void set_host(const struct failure_facts *f, const struct trace *t,
 }
 
 /* Keeps the message, writes its pattern, and returns its part of the site. */
-static uint64_t read_message(struct failure_cause *c, bool is_minified, bool is_legacy) {
+static uint64_t read_message(struct failure_cause *c, bool is_minified) {
     struct buf pattern = {
         .p = c->pattern_bytes, .cap = PATTERN_BYTES_MAX, .max = PATTERN_BYTES_MAX};
     struct validation validation;
-    c->is_summary = !is_legacy && validation_reduce(c->message, &validation);
+    c->is_summary = validation_reduce(c->message, &validation);
     c->message = keep_text(c->is_summary ? validation.summary : c->message, c->message_bytes,
                            sizeof c->message_bytes);
     uint64_t hash;
@@ -235,16 +234,10 @@ static uint64_t read_message(struct failure_cause *c, bool is_minified, bool is_
         const struct span message =
             is_minified ? bundle_stable_message(c->message, stable) : c->message;
         hash = pattern_write(message, cause_quotes_names(c), &pattern) +
-               (is_legacy ? 0 : validation_hash_field(message));
+               validation_hash_field(message);
     }
     c->signature.pattern = buf_span(&pattern);
     return hash;
-}
-
-static bool parse(const struct failure_facts *f, struct span text, bool is_legacy,
-                  struct trace *ret) {
-    return is_legacy ? trace_parse_legacy(text, f->frame_rules, ret)
-                     : trace_parse_cached(text, f->frame_rules, f->frame_cache, ret);
 }
 
 /* The hashes in a site that do not depend on the reason. */
@@ -271,52 +264,42 @@ static void set_limit_sites(const struct failure_facts *f, struct site_parts par
     }
 }
 
-static void read_cause(const struct failure_facts *f, bool is_legacy, struct failure_cause *c) {
+void cause_read(const struct failure_facts *f, struct failure_cause *c) {
     const bool is_explicit = f->fingerprint.n > 0;
     *c = (struct failure_cause){.type = f->error_class, .message = f->error};
     c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
     struct trace t;
-    const bool is_parsed = parse(f, f->detail, is_legacy, &t);
-    const bool is_minified = is_parsed && !is_legacy && bundle_is_minified(&t);
+    const bool is_parsed = trace_parse_cached(f->detail, f->frame_rules, f->frame_cache, &t);
+    const bool is_minified = is_parsed && bundle_is_minified(&t);
     const uint64_t frames =
-        is_parsed ? hash_frames(&t, is_legacy, &c->signature.lines) + hash_statement(&t) : 0;
+        is_parsed ? hash_frames(&t, &c->signature.lines) + hash_statement(&t) : 0;
     c->has_trace = frames != 0;
     const bool is_shown =
-        is_parsed && (f->masked_detail.n == 0 || parse(f, f->masked_detail, is_legacy, &t));
+        is_parsed && (f->masked_detail.n == 0 ||
+                      trace_parse_cached(f->masked_detail, f->frame_rules, f->frame_cache, &t));
     if (is_shown && trace_culprit(&t) != NULL)
         set_culprit(c, trace_culprit(&t));
     if (is_shown && !is_explicit)
         set_root(c, &t);
-    if (!is_legacy && !is_explicit)
+    if (!is_explicit)
         set_message_from_detail(c, shown_detail(f), is_shown ? &t : NULL);
     set_host(f, is_shown ? &t : NULL, c);
     if (is_explicit) {
         c->signature.lines = 0;
-        c->key = fingerprint_v1(f);
+        c->key = fingerprint_key(f->queue, f->fingerprint);
         return;
     }
     const struct span handler = f->handler.n > 0 ? f->handler : task_label(f->detail);
-    const struct site_parts parts = {.message = read_message(c, is_minified, is_legacy),
+    const struct site_parts parts = {.message = read_message(c, is_minified),
                                      .frames = frames,
                                      .handler =
                                          f->candidates + (handler.n > 0 ? hash64(handler, 0) : 0)};
     c->host.n = c->is_summary ? 0 : c->host.n; /* it would come from the invalid input */
     c->handler = keep_text(handler, c->handler_bytes, sizeof c->handler_bytes);
     c->signature.site = hash_site(f, c->type, parts, f->reason);
-    if (is_legacy)
-        c->signature.site |= CAUSE_SITE_LEGACY;
-    else
-        set_limit_sites(f, parts, c);
+    set_limit_sites(f, parts, c);
     c->type = keep_text(c->type, c->type_bytes, sizeof c->type_bytes);
     set_key(c);
-}
-
-void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
-    read_cause(f, false, ret);
-}
-
-void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret) {
-    read_cause(f, true, ret);
 }
 
 void cause_set_site(struct failure_cause *c, uint64_t site) {

@@ -43,10 +43,8 @@ struct failure_cause {
     uint8_t type_bytes[FINGERPRINT_TITLE_MAX], message_bytes[FINGERPRINT_MESSAGE_MAX];
 };
 
-/* The result points into itself. A failure with a fingerprint keeps its version 1 key, and has no signature. */
+/* The result points into itself. A failure with a fingerprint has a key of version 1, and has no signature. */
 void cause_read(const struct failure_facts *f, struct failure_cause *ret);
-/* The same by the rules of release 0.4. The key differs only for failures that it misread. */
-void cause_read_legacy(const struct failure_facts *f, struct failure_cause *ret);
 
 /* Replaces the site with one of `limit_sites`, and updates the key. */
 void cause_set_site(struct failure_cause *c, uint64_t site);

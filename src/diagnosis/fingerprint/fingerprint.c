@@ -3,68 +3,22 @@
 #include "base/hash.h"
 #include "base/le.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
 /* Part of the keys, like all that is hashed. */
 #define SEED UINT64_C(0x6e697869652d7631)
 
-enum { KEY_PREFIX = 3, KEY_DIGITS = 16, KEY_DIGITS_V2 = 11, SCRATCH_BYTES = 2048 };
-
-/* What a key is made of: hashed first, so that keys of two kinds never meet. */
-enum kind { KIND_EXPLICIT = 1, KIND_FRAMES = 2, KIND_MESSAGE = 3, KIND_MESSAGE_V2 = 4 };
-
-/* A buffer on the stack. What is written to it has a maximum that is less. */
-#define SCRATCH(name)                                                                              \
-    uint8_t name##_bytes[SCRATCH_BYTES];                                                           \
-    struct buf name = {.p = name##_bytes, .cap = SCRATCH_BYTES, .max = SCRATCH_BYTES}
-
-/* -- the key --------------------------------------------------------------------------------- */
+enum { KEY_PREFIX = 3, KEY_DIGITS = 16, KEY_DIGITS_V2 = 11 };
 
 /* Each part counts with its length, so that ("ab", "c") is not ("a", "bc"). */
-static uint64_t key_of(enum kind kind, const struct span *parts, size_t parts_n) {
-    uint8_t digest[8 + 4 * 16], *p = digest;
-    assert(parts_n <= 4);
-    le_put64(p, (uint64_t)kind);
-    p += 8;
-    for (size_t i = 0; i < parts_n; i++, p += 16) {
-        le_put64(p, parts[i].n);
-        le_put64(p + 8, hash64(parts[i], SEED));
-    }
-    uint64_t key = hash64(span_of(digest, (size_t)(p - digest)), SEED);
-    return key != 0 ? key : 1;
-}
-
-static uint64_t key_of_text(enum kind kind, const struct failure_facts *f, struct span text) {
-    uint8_t reason = (uint8_t)f->reason; /* its number in the log, which stays */
-    return key_of(kind, (struct span[]){f->queue, span_of(&reason, 1), f->error_class, text}, 4);
-}
-
-uint64_t fingerprint_v1(const struct failure_facts *f) {
-    if (f->fingerprint.n > 0)
-        return key_of(KIND_EXPLICIT, (struct span[]){f->queue, f->fingerprint}, 2);
-
-    SCRATCH(text);
-    enum kind kind = KIND_FRAMES;
-    detail_frames(f->detail, &text);
-    if (text.n == 0) {
-        kind = KIND_MESSAGE;
-        message_normalise(f->error, &text);
-    }
-    return key_of_text(kind, f, buf_span(&text));
-}
-
-uint64_t fingerprint_v2(const struct failure_facts *f) {
-    SCRATCH(frames);
-    SCRATCH(text);
-    if (f->fingerprint.n == 0 && message_normalise_v2(f->error, &text))
-        detail_frames(f->detail, &frames);
-    else
-        buf_clear(&text);
-    if (text.n == 0 || frames.n > 0)
-        return fingerprint_v1(f);
-    uint64_t key = key_of_text(KIND_MESSAGE_V2, f, buf_span(&text)) % GROUP_KEY_V2_END;
+uint64_t fingerprint_key(struct span queue, struct span fingerprint) {
+    const uint64_t words[] = {1, queue.n, hash64(queue, SEED), fingerprint.n,
+                              hash64(fingerprint, SEED)};
+    uint8_t digest[sizeof words];
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        le_put64(digest + 8 * i, words[i]);
+    const uint64_t key = hash64(span_of(digest, sizeof digest), SEED);
     return key != 0 ? key : 1;
 }
 

@@ -1,6 +1,6 @@
 /* Identifiers that a machine made up of letters and digits, told from names that people gave: by how
- * seldom their neighbours stand side by side in words. Private to diagnosis/fingerprint/normalise.c; part of the keys
- * of version 2, so no change. Pure; any thread. */
+ * seldom their neighbours stand side by side in words. Private to diagnosis/fingerprint/lexer.c; part of the keys,
+ * so it must not change. Pure; any thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,6 +1,6 @@
 /* What stands at the beginning of a text: each function tells how many of its bytes are of a kind,
  * 0 when it begins with something else. What is before the text is the caller's to check. Private to
- * diagnosis/fingerprint/normalise.c. Pure; any thread. */
+ * diagnosis/fingerprint/lexer.c. Pure; any thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,6 +1,7 @@
 #include "engine/admin/letter_upgrade.h"
 
-#include "engine/inspect/causes/groups.h"
+#include "engine/inspect/causes/regroup.h"
+#include "engine/inspect/masking.h"
 #include "engine/prefetch.h"
 #include "engine/store/append.h"
 #include "engine/store/context.h"
@@ -29,13 +30,13 @@ static struct span read_source(struct engine *e, const struct slot *s) {
     return m.origin;
 }
 
-static void begin_split(struct letter_upgrade *u) {
+static void begin_split(struct source_upgrade *u) {
     u->is_splitting = true;
     u->after = before_all;
 }
 
 static void survey_letter(struct engine *e, const struct letter *l) {
-    struct letter_upgrade *u = e->upgrade;
+    struct source_upgrade *u = &e->upgrade->sources;
     struct span source = read_source(e, slot_at(&e->st, l->slot));
     if (u->seen++ == 0 && source.n > 0) {
         memcpy(u->source, source.p, source.n);
@@ -47,14 +48,12 @@ static void survey_letter(struct engine *e, const struct letter *l) {
 
 /* False if the group has members that the survey did not see. */
 static bool assign_group(struct engine *e, const struct group *g) {
-    const struct letter_upgrade *u = e->upgrade;
+    const struct source_upgrade *u = &e->upgrade->sources;
     if (g->spares > 0 || u->seen != u->expected || u->seen != g->count + g->open + g->discarded)
         return false;
     struct record_group image = g->image;
     image.source = span_of(u->source, u->source_bytes);
-    log_frame_begin(e->log, group_bytes(&image));
-    append_group(e, &image);
-    log_frame_end(e->log);
+    emit_group(e, &image);
     return true;
 }
 
@@ -70,24 +69,26 @@ static void assign_letter(struct engine *e, const struct letter *l) {
         read_event(e, x->error, &e->cause, &failure, &bytes);
     if (x->reason == REASON_REJECTED && span_equal_str(failure.error, "rejected"))
         failure.error.n = 0; /* a placeholder that is not part of the cause */
-    const struct failure_facts facts = {.queue = source,
-                                        .reason = (enum reason)x->reason,
-                                        .fingerprint = failure.fingerprint,
-                                        .error_class = failure.error_class,
-                                        .error = failure.error,
-                                        .detail = failure.detail,
-                                        .is_counted = true};
+    struct failure_facts facts = {.queue = source,
+                                  .reason = (enum reason)x->reason,
+                                  .fingerprint = failure.fingerprint,
+                                  .error_class = failure.error_class,
+                                  .error = failure.error,
+                                  .detail = failure.detail};
+    facts = mask_cause(e, s, facts);
     struct group_choice choice;
     group_choose(e, l->died_at, queue_at(&e->st, s->queue), &facts, failure.worker_version, false,
                  &choice);
-    if (!choice.image.first_seen)
+    if (!choice.image.first_seen) { /* a new group */
+        regroup_hand_over(&group_at(&e->st, l->group)->image, true, &choice.image);
         choice.image.first_seen = choice.image.last_seen = l->died_at;
+    }
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
     r.image.letter.group = choice.group;
     r.image.letter.version = choice.version;
     if (l->edited_to)
         letter_supersede(e, &r, ON_EDIT, l->edited_to);
-    log_frame_begin(e->log, choice.bytes + state_bytes(&r));
+    log_frame_begin(e->log, choice.bytes + group_bytes(&choice.image) + state_bytes(&r));
     group_append(e, &choice);
     append_state(e, &r);
     log_frame_end(e->log);
@@ -95,7 +96,7 @@ static void assign_letter(struct engine *e, const struct letter *l) {
 
 /* The group in progress, or the next that needs a source; NULL after the last. */
 static const struct group *current_group(struct engine *e) {
-    struct letter_upgrade *u = e->upgrade;
+    struct source_upgrade *u = &e->upgrade->sources;
     const struct group *g = u->number ? group_by_number(&e->st, u->number) : NULL;
     if (g)
         return g;
@@ -103,7 +104,7 @@ static const struct group *current_group(struct engine *e) {
         g = group_at(&e->st, place);
         if (!g || g->moved.count == 0 || g->image.source.n > 0)
             continue;
-        *u = (struct letter_upgrade){.place = place,
+        *u = (struct source_upgrade){.place = place,
                                      .number = g->number,
                                      .after = before_all,
                                      .expected = g->count + g->open + g->discarded};
@@ -113,14 +114,8 @@ static const struct group *current_group(struct engine *e) {
     return NULL;
 }
 
-bool engine_upgrade_letters(struct engine *e) {
-    struct letter_upgrade *u = e->upgrade;
-    if (!log_allows_format(e->log, SOURCE_FORMAT)) {
-        *u = (struct letter_upgrade){0};
-        return false;
-    }
-    if (u->is_done)
-        return false;
+static bool assign_sources(struct engine *e) {
+    struct source_upgrade *u = &e->upgrade->sources;
     for (struct time_budget budget = engine_budget(e); budget_take(&budget, COST_READ);) {
         const struct group *g = current_group(e);
         if (!g || is_disk_behind(e) || !log_has_room(e->log, LOG_USE_OPTIONAL, STEP_ROOM))
@@ -142,4 +137,14 @@ bool engine_upgrade_letters(struct engine *e) {
         }
     }
     return true;
+}
+
+bool engine_upgrade_letters(struct engine *e, int64_t now) {
+    struct letter_upgrade *u = e->upgrade;
+    if (!u->has_begun)
+        cause_upgrade_begin(e);
+    u->has_begun = true;
+    if (!u->sources.is_done && assign_sources(e))
+        return true;
+    return u->sources.is_done && cause_upgrade_step(e, &u->causes, now);
 }

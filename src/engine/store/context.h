@@ -73,6 +73,7 @@ struct engine {
         uint64_t key; /* of the cause in progress, or 0 */
         struct letter_place after;
     } regroup;
+    bool is_upgrading_causes; /* that pass waits for admin/cause_upgrade.c */
     /* causes/safe_titles.c */
     struct safe_title *safe_titles; /* NULL until it is needed */
     /* candidates.c */

@@ -45,10 +45,6 @@ bool trace_parse(struct span text, struct trace *ret) {
     return trace_parse_with(text, NULL, ret);
 }
 
-bool trace_parse_legacy(struct span text, const struct json *rules, struct trace *ret) {
-    return trace_read_chain((struct trace_scanner){.rest = text, .is_legacy = true}, rules, ret);
-}
-
 void trace_each_block(const struct trace *t, const struct json *rules,
                       void (*visit)(void *ctx, const struct trace_block *block), void *ctx) {
     struct trace_scanner s = {.rest = t->text};

@@ -87,7 +87,7 @@ static void read_statement(struct trace_scanner *s, struct trace_entry *e) {
         size_t indent;
         struct span rest, line = peek(s, &indent, &rest);
         const bool is_continued = indent > e->indent || span_starts_with(line, "[Previous line") ||
-                                  (!s->is_legacy && is_unindented_statement(e, line));
+                                  is_unindented_statement(e, line);
         if (line.n == 0 || !is_continued || span_starts_with(line, "File \""))
             return;
         if (e->frame.statement.n == 0)
@@ -233,18 +233,17 @@ static enum trace_language read_go(struct trace_scanner *s, struct trace_entry *
 }
 
 /* from app/orders.rb:42:in `process' */
-static enum trace_language read_ruby(const struct trace_scanner *s, struct trace_entry *e) {
+static enum trace_language read_ruby(struct trace_entry *e) {
     struct span location = before_word(e->text, ":in ");
     struct span name = skip_bytes(e->text, location.n + strlen(":in "));
     (void)remove_prefix(&location, "from ");
     if (!(remove_prefix(&name, "`") || remove_prefix(&name, "'")) ||
         !read_location(location, &e->frame))
         return TRACE_NONE;
-    if (!s->is_legacy && contains(location, "\"")) /* within a quoted value */
+    if (contains(location, "\"")) /* within a quoted value */
         return TRACE_NONE;
-    if (!s->is_legacy)
-        e->frame.file = contains(e->frame.file, ": ") ? after_last_word(e->frame.file, ": ")
-                                                      : log_line_message(e->frame.file);
+    e->frame.file = contains(e->frame.file, ": ") ? after_last_word(e->frame.file, ": ")
+                                                  : log_line_message(e->frame.file);
     e->frame.function = before_word(name, "'");
     e->annex = after_word(name, "': ");
     return TRACE_RUBY;
@@ -263,7 +262,7 @@ static enum trace_language read_frame(struct trace_scanner *s, struct trace_entr
         return read_php(s, e);
     if (allows(s, TRACE_RUST) && s->in_rust_backtrace && leading_digits(e->text) > 0)
         return read_rust(s, e);
-    if (allows(s, TRACE_RUBY) && read_ruby(s, e) != TRACE_NONE)
+    if (allows(s, TRACE_RUBY) && read_ruby(e) != TRACE_NONE)
         return TRACE_RUBY;
     return allows(s, TRACE_GO) ? read_go(s, e) : TRACE_NONE;
 }
@@ -292,13 +291,12 @@ static void read_text(struct trace_scanner *s, struct trace_entry *e) {
 
 static enum frame_origin origin_of(const struct trace_scanner *s, const struct trace_frame *f) {
     const enum frame_origin origin = frame_origin_of(s->language, f);
-    return origin == FRAME_APPLICATION && !s->is_legacy ? frame_origin_refine(s->language, f)
-                                                        : origin;
+    return origin == FRAME_APPLICATION ? frame_origin_refine(s->language, f) : origin;
 }
 
 static bool parse_frame(struct trace_scanner *s, struct trace_entry *e) {
     enum trace_language language = read_frame(s, e);
-    if (language == TRACE_NONE && !s->is_legacy && allows(s, TRACE_DOTNET))
+    if (language == TRACE_NONE && allows(s, TRACE_DOTNET))
         language = read_dotnet_variant(e);
     if (language == TRACE_NONE || !allows(s, language))
         return false;
@@ -339,7 +337,7 @@ static bool is_declared_application(const struct trace_scanner *s, struct trace_
 bool trace_scan(struct trace_scanner *s, struct trace_entry *ret) {
     if (s->rest.n == 0)
         return false;
-    if (!s->has_begun && !s->is_legacy)
+    if (!s->has_begun)
         s->application = preamble_read(s->rest).application;
     s->has_begun = true;
     *ret = (struct trace_entry){.raw = s->rest};

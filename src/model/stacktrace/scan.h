@@ -17,11 +17,10 @@ struct trace_entry {
     struct span annex;
 };
 
-/* Initialize `rest`, and `is_legacy` or `cache`. The first frame sets the language; frames of other languages are then text. A
+/* Initialize `rest`, and optionally `cache`. The first frame sets the language; frames of other languages are then text. A
  * copy continues independently. */
 struct trace_scanner {
     struct span rest;
-    bool is_legacy;            /* use only the rules of release 0.4 */
     struct frame_cache *cache; /* or NULL */
     bool has_begun;
     struct span application; /* the path that the text's preamble declares */

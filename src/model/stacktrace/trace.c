@@ -14,7 +14,6 @@
 struct parser {
     struct trace *trace;
     const struct json *rules;
-    bool is_legacy;
     size_t current;   /* the exception that receives frames */
     bool is_skipping; /* suppressed exceptions, or other goroutines */
     size_t skipped_indent;
@@ -120,7 +119,7 @@ static bool has_message_below(const struct trace_exception *x) {
 static void extend_message(const struct parser *p, struct trace_exception *x, const uint8_t *end) {
     if (x != NULL && x->message.n > 0) {
         x->message = paragraph(x->message.p, end);
-    } else if (x != NULL && !p->is_legacy && has_message_below(x) && x->message.p < end) {
+    } else if (x != NULL && has_message_below(x) && x->message.p < end) {
         x->message = p->trace->language == TRACE_PYTHON
                          ? paragraph(x->message.p, end)
                          : encoding_trim(span_of(x->message.p, (size_t)(end - x->message.p)));
@@ -193,7 +192,7 @@ static bool is_sibling(struct span line) {
 
 /* Returns the exception that the line links to the chain, or NULL. */
 static struct trace_exception *read_link(struct parser *p, struct span line, size_t indent) {
-    if (!p->is_legacy && span_equal_str(line, "Original Stack Trace:")) /* Reactor */
+    if (span_equal_str(line, "Original Stack Trace:")) /* Reactor */
         p->is_skipping = false;
     if (p->is_skipping && (indent >= p->skipped_indent || p->trace->language == TRACE_DOTNET))
         return NULL;
@@ -213,7 +212,7 @@ static struct trace_exception *read_link(struct parser *p, struct span line, siz
         p->skipped_indent = indent;
     } else if (remove_prefix(&line, "Caused by: ") || remove_prefix(&line, "[cause]: ") ||
                remove_prefix(&line, "cause: ") || remove_prefix(&line, "---> ") ||
-               (!p->is_legacy && remove_prefix(&line, "caused by: "))) {
+               remove_prefix(&line, "caused by: ")) {
         return read_headings(p, add_cause(p), line);
     } else if (remove_prefix(&line, "Wrapped by: ") ||
                (p->trace->language == TRACE_PHP && remove_prefix(&line, "Next "))) {
@@ -233,16 +232,14 @@ struct heading_search {
 };
 
 /* True if the line is the best beginning so far. Then removes the text before its heading. */
-static bool offer_heading(const struct parser *p, struct heading_search *s, struct span *line,
-                          size_t indent) {
+static bool offer_heading(struct heading_search *s, struct span *line, size_t indent) {
     const int rating = indent == 0 ? rate_heading(line) : 0;
     s->is_nested &= indent > 0 || line->n == 0;
     /* After a heading, other exceptions are part of its message, unless a new log record names them. */
     const bool is_open =
         (!s->names_exception && (indent == 0 || !s->is_prefixed)) || log_line_is_record(*line);
     const bool is_class = rating > 0 && contains(heading_type(*line), ".");
-    const bool may_have_prefix =
-        !p->is_legacy && !s->is_nested && !is_class && without_brackets(*line).n == line->n;
+    const bool may_have_prefix = !s->is_nested && !is_class && without_brackets(*line).n == line->n;
     const struct span found = may_have_prefix ? heading_find(*line) : (struct span){0};
     if (rating < s->rating_min && !(found.n > 0 && is_open) && !(s->is_prefixed && is_class))
         return false;
@@ -270,13 +267,13 @@ static void read_exceptions(struct parser *p, struct span block, bool has_frames
         if (linked != NULL) {
             open = linked;
             search = (struct heading_search){.rating_min = 3, .names_exception = true};
-        } else if (has_frames && offer_heading(p, &search, &line, indent)) {
+        } else if (has_frames && offer_heading(&search, &line, indent)) {
             open = read_headings(p, begin_trace(p), line);
-        } else if (open != NULL && !p->is_legacy && p->trace->language == TRACE_DOTNET &&
+        } else if (open != NULL && p->trace->language == TRACE_DOTNET &&
                    contains(line, " ---> ")) { /* after a message of several lines */
             open = read_headings(p, add_cause(p), after_word(line, " ---> "));
         } else if (has_frames && block.n == 0 && search.rating_min == 1 && !search.is_nested &&
-                   !p->is_legacy && heading_guess(line).n > 0) {
+                   heading_guess(line).n > 0) {
             open = read_headings(p, begin_trace(p), heading_guess(line));
         }
     }
@@ -340,8 +337,7 @@ static void end_python_frames(struct parser *p, struct span block) {
         p->current = 0;
     }
     block = before_word(block, "\n\"\"\""); /* a process pool quotes its worker's trace */
-    if (!p->is_legacy)
-        block = from_python_heading(block);
+    block = from_python_heading(block);
     size_t indent;
     struct span rest = block;
     struct trace_exception *x = current(p);
@@ -368,7 +364,7 @@ static struct span find_early_heading(struct span block) {
 }
 
 static void read_python(struct parser *p, struct span block, bool has_frames) {
-    const struct span logged = p->is_legacy ? block : before_word(block, "\n" PYTHON_STACK_INFO);
+    const struct span logged = before_word(block, "\n" PYTHON_STACK_INFO);
     const struct span own =
         before_word(before_word(logged, "\nException ignored "), "\nException in thread ");
     if (p->trace->count > 0 && !p->is_skipping)
@@ -386,8 +382,7 @@ static void read_python(struct parser *p, struct span block, bool has_frames) {
         return;
     }
     const struct span none = {0};
-    if (!p->is_legacy)
-        p->early_heading = is_linked ? none : find_early_heading(block);
+    p->early_heading = is_linked ? none : find_early_heading(block);
     p->is_retry = false;
     p->handler = p->outermost;
     p->outermost = (struct trace_frame){0};
@@ -408,9 +403,8 @@ static void read_go(struct parser *p, struct span block) {
     struct span recovered = {0}; /* a panic that the program logged in its own words */
     while (block.n > 0) {
         const struct span line = encoding_trim(take_line(&block));
-        const bool is_panic =
-            span_starts_with(line, "panic: ") || contains(line, "http: panic ") ||
-            (!p->is_legacy && (contains(line, " panic: ") || contains(line, "panic recovered: ")));
+        const bool is_panic = span_starts_with(line, "panic: ") || contains(line, "http: panic ") ||
+                              contains(line, " panic: ") || contains(line, "panic recovered: ");
         if (!is_new && (is_panic || span_starts_with(line, "fatal error: "))) {
             struct trace_exception *x = begin_trace(p);
             x->type = span_str(is_panic ? "panic" : "fatal error");
@@ -420,7 +414,7 @@ static void read_go(struct parser *p, struct span block) {
             extend_message(p, x, block.p);
             x->message = before_word(x->message, " [recovered");
             is_new = true;
-        } else if (!is_new && !p->is_legacy && contains(line, "runtime error: ")) {
+        } else if (!is_new && contains(line, "runtime error: ")) {
             const struct span error = skip_bytes(line, offset_of(line, "runtime error: "));
             recovered = before_word(before_word(error, " goroutine "), ", stack");
         } else if (!is_new && span_starts_with(line, "goroutine ") && p->trace->count > 0) {
@@ -510,7 +504,7 @@ static void read_block(struct parser *p, struct span block, bool has_frames) {
     case TRACE_RUBY: /* other continuations are hints, such as "Did you mean?" */
         if (has_frames && p->frame_count == 1 && span_ends_with(current(p)->message, ":"))
             extend_message(p, current(p), block.p + block.n);
-        else if (has_frames && !p->is_legacy && !p->is_in_message)
+        else if (has_frames && !p->is_in_message)
             read_ruby_log(p, block);
         break;
     case TRACE_NONE:
@@ -542,7 +536,7 @@ static void read_frame(struct parser *p, const struct trace_entry *e, bool follo
         p->is_main |= span_equal_str(p->outermost.function, "<module>") ||
                       span_equal_str(p->outermost.function, "_run_module_as_main");
         p->is_raise = span_starts_with(e->frame.statement, "raise ");
-        p->is_retry |= !p->is_legacy && p->is_raise && contains(e->frame.statement, ".retry(");
+        p->is_retry |= p->is_raise && contains(e->frame.statement, ".retry(");
     }
     add_frame(x, &e->frame, language == TRACE_PYTHON);
 }
@@ -564,7 +558,7 @@ static bool is_omission(struct span block) {
 }
 
 bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct trace *ret) {
-    struct parser p = {.trace = ret, .rules = rules, .is_legacy = s.is_legacy};
+    struct parser p = {.trace = ret, .rules = rules};
     const struct span text = ret->text = s.rest;
     struct span block = span_of(text.p, 0);
     ret->count = 0;
@@ -594,7 +588,7 @@ bool trace_read_chain(struct trace_scanner s, const struct json *rules, struct t
         read_node_uncaught(&p, block);
     if (ret->language == TRACE_PHP)
         remove_php_locations(ret);
-    for (size_t i = 0; i < ret->count && ret->language == TRACE_PYTHON && !s.is_legacy; i++)
+    for (size_t i = 0; i < ret->count && ret->language == TRACE_PYTHON; i++)
         ret->chain[i].message = without_log_records(ret->chain[i].message);
     return ret->count > 0;
 }

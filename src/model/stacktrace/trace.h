@@ -66,8 +66,6 @@ bool trace_parse_with(struct span text, const struct json *rules, struct trace *
 struct frame_cache;
 bool trace_parse_cached(struct span text, const struct json *rules, struct frame_cache *cache,
                         struct trace *ret);
-/* The same as release 0.4 read it, to find the cause groups that it made. */
-bool trace_parse_legacy(struct span text, const struct json *rules, struct trace *ret);
 /* Reads only the types and messages of the first .NET exception in `text`, which needs no frames. The
  * result points into the text. */
 bool trace_parse_dotnet_headings(struct span text, struct trace *ret);

@@ -70,12 +70,9 @@ static enum reason infer_reason(struct engine *e, const struct slot *s, struct l
         const struct failure_facts facts = facts_of(q, &d);
         struct failure_cause cause;
         cause_read(&facts, &cause);
-        const uint64_t keys[] = {cause.key, fingerprint_v2(&facts), fingerprint_v1(&facts)};
-        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-            const struct group *g = group_by_key(&e->st, keys[i], q->place);
-            if (g)
-                return g->image.reason;
-        }
+        const struct group *g = group_by_key(&e->st, cause.key, q->place);
+        if (g)
+            return g->image.reason;
     }
     return REASON_MAX_RETRIES;
 }
@@ -221,9 +218,7 @@ void recall_append(struct engine *e, struct recall_plan *p) {
 enum err letter_withdraw(struct engine *e, const struct slot *s, int64_t now, enum trigger trigger,
                          struct span error_class, struct span error) {
     assert(s->is_resent);
-    const enum event event =
-        log_allows_format(e->log, RECALL_FORMAT) ? EVENT_WITHDRAWN : EVENT_EXPIRED;
-    struct recall_plan plan = {.change = change_of(e, s, now, event)};
+    struct recall_plan plan = {.change = change_of(e, s, now, EVENT_WITHDRAWN)};
     plan.change.event.error_class = error_class;
     plan.change.event.error = error;
     plan_change(e, s, trigger, &plan);

@@ -50,8 +50,6 @@ static enum err store_cause(struct engine *e, uint64_t key) {
     const struct retry_cause *c = retry_cause_by_key(&e->st, key);
     if (c == NULL || cause_primary(&e->st, key) != NULL)
         return OK;
-    if (!log_allows_format(e->log, GROUP_RULES_FORMAT))
-        return ERR_OLD_NODE;
     const struct queue *q = queue_at(&e->st, c->queue);
     const struct record_group *r = &c->image;
     struct group_choice choice = {.is_written = true,
@@ -92,11 +90,6 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
     struct group_view before;
     if (!g || engine_group(e, now, key, &before) != OK)
         return ERR_NO_GROUP;
-    if ((change->has_muted || change->has_merge || change->has_split) &&
-        !log_allows_format(e->log, GROUP_RULES_FORMAT))
-        return ERR_OLD_NODE;
-    if (change->acknowledged_ms != 0 && !log_allows_format(e->log, GROUP_ACKNOWLEDGEMENT_FORMAT))
-        return ERR_OLD_NODE;
     if (engine_group_refusal(e, key, change) != NULL)
         return ERR_WRONG_STATE;
     struct record_group image = g->image;

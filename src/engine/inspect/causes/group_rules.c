@@ -1,5 +1,6 @@
 #include "engine/inspect/causes/group_rules.h"
 
+#include "diagnosis/fingerprint/cause.h"
 #include "diagnosis/fingerprint/title.h"
 #include "engine/damage.h"
 #include "engine/inspect/mask_scope.h"
@@ -17,13 +18,29 @@ enum {
     LABEL_BYTES_MAX = 120,
 };
 
+/* Stands in for the site of a key that has none, and so marks its group as upgraded. */
+#define SITE_UPGRADED UINT64_C(2)
+
+bool group_is_outdated(const struct record_group *r) {
+    const bool is_v3 = r->key >= GROUP_KEY_V2_END && r->key < GROUP_KEY_V3_END;
+    return (r->site & CAUSE_SITE_LEGACY) != 0 ||
+           (!is_v3 && r->site == 0 && (!r->is_explicit || r->rules.is_merge_target));
+}
+
+void group_set_upgraded(struct record_group *r) {
+    r->site = r->site != 0 ? r->site & ~CAUSE_SITE_LEGACY : SITE_UPGRADED;
+}
+
+bool group_has_routes(const struct record_group *r) {
+    return r->rules.is_merge_target || r->rules.merged_into != 0 || r->rules.split_by.n > 0;
+}
+
 bool group_must_stay(const struct engine_state *st, const struct group *g) {
     static const struct record_group blank;
     const struct record_group *r = &g->image;
     const struct group *parent = cause_primary(st, r->rules.split_from);
     const struct record_group *base = parent != NULL ? &parent->image : &blank;
-    return r->state == GROUP_ACKNOWLEDGED || r->rules.is_merge_target ||
-           r->rules.merged_into != 0 || r->rules.split_by.n > 0 ||
+    return r->state == GROUP_ACKNOWLEDGED || group_has_routes(r) ||
            r->rules.is_muted != base->rules.is_muted ||
            (r->owner.n > 0 && !span_equal(r->owner, base->owner)) ||
            (r->note.n > 0 && !span_equal(r->note, base->note));
@@ -187,7 +204,7 @@ static const char *refuse_target(const struct engine_state *st, const struct gro
 static const char *refuse_split_change(const struct engine_state *st, const struct group *g) {
     for (const struct group *part = NULL; (part = part_next(st, g, part));) {
         const struct group_rules *r = &part->image.rules;
-        if (r->is_merge_target || r->merged_into != 0 || r->split_by.n > 0)
+        if (group_has_routes(&part->image))
             return "a part of this cause is merged or split; undo that first";
         if (r->task != REGROUP_NONE && g->image.rules.split_by.n == 0)
             return "the letters of the previous split are still being moved; retry shortly";
@@ -274,6 +291,8 @@ static bool adjust_sibling(const struct engine_state *st, const struct group *g,
         if (other->image.key != c->merge_into)
             return false;
         image->rules.is_merge_target = true;
+        if (group_is_outdated(image) && !group_is_outdated(&other->image))
+            group_set_upgraded(image); /* its key came from a fingerprint */
         image->owner = image->owner.n > 0 ? image->owner : g->image.owner;
         image->note = image->note.n > 0 ? image->note : g->image.note;
     } else {

@@ -15,6 +15,14 @@ struct group_subject {
 bool group_must_stay(const struct engine_state *st, const struct group *g);
 bool queue_has_splits(const struct engine *e, const struct queue *q);
 
+/* True if an earlier version of the grouping made the key of this primary group, and engine/admin/cause_upgrade.h has yet to deal
+ * with it. The image of a merge target does not show whether its key came from a fingerprint. */
+bool group_is_outdated(const struct record_group *image);
+/* Makes that false. */
+void group_set_upgraded(struct record_group *image);
+/* True if a person has merged or split the cause, or merged another one into it. */
+bool group_has_routes(const struct record_group *image);
+
 /* The cause that the rules lead to. */
 struct group_route {
     uint64_t key;

@@ -20,18 +20,6 @@ void group_read_cause(const struct engine *e, struct failure_facts facts,
     cause_read(&facts, ret);
 }
 
-/* A group of an earlier version keeps receiving its failures while anything refers to it. A regroup
- * ends that, unless the group is part of a merge or split. */
-static bool is_in_use(const struct engine_state *st, uint64_t key) {
-    const struct group *g = cause_primary(st, key);
-    if (g == NULL)
-        return false;
-    const struct record_group *r = &g->image;
-    if (r->rules.is_retired)
-        return r->rules.is_merge_target || r->rules.merged_into != 0 || r->rules.split_by.n > 0;
-    return !cause_is_empty(st, key) || group_must_stay(st, g);
-}
-
 /* A fixed bug is no evidence about a later failure. A group without letters therefore counts only if the same lines failed recently,
  * as when letters are consumed at once. A learned pattern lasts longer, so that its regressions and its triage stay with it. */
 static bool is_evidence(const struct engine_state *st, int64_t now, const struct group *g,
@@ -93,19 +81,6 @@ static bool is_known(const struct engine_state *st, const struct failure_cause *
            retry_cause_by_key(st, cause->key) != NULL;
 }
 
-/* True if release 0.4 read the failure differently, and the group that it made is still in use. */
-static bool has_legacy_group(const struct engine_state *st, int64_t now, const struct queue *q,
-                             const struct failure_facts *facts, uint64_t current_key) {
-    struct failure_cause legacy;
-    cause_read_legacy(facts, &legacy);
-    if (legacy.key == current_key)
-        return false;
-    if (cause_primary(st, legacy.key) == NULL)
-        (void)search_similar(st, now, q, &legacy);
-    return is_in_use(st, legacy.key) &&
-           (cause_primary(st, legacy.key)->image.site & CAUSE_SITE_LEGACY) != 0;
-}
-
 bool reason_is_limit_of(const struct queue *q, enum reason reason) {
     return reason == REASON_REJECTED ? q->effective.counts_requeues : reason_may_be_limit(reason);
 }
@@ -158,25 +133,10 @@ static bool share_site_of_limit(const struct engine_state *st, const struct queu
 struct group_search_result group_search(const struct engine *e, int64_t now, const struct queue *q,
                                         const struct failure_facts *facts,
                                         struct failure_cause *cause) {
-    const bool is_supported = log_allows_format(e->log, GROUP_SIGNATURE_FORMAT);
     if (is_known(&e->st, cause))
         return (struct group_search_result){0};
-    const uint64_t v1 = fingerprint_v1(facts);
-    const uint64_t old = cause_primary(&e->st, v1) != NULL ? v1 : fingerprint_v2(facts);
-    if (!is_supported || facts->is_counted || is_in_use(&e->st, old)) {
-        cause->key = old;
-        cause->signature = (struct cause_signature){0};
-        return (struct group_search_result){0};
-    }
     const struct queue *owner = queue_by_name(&e->st, facts->queue);
     owner = owner != NULL ? owner : q;
-    struct failure_facts with_rules = *facts;
-    with_rules.frame_rules = engine_frame_rules(e, facts->queue);
-    if (has_legacy_group(&e->st, now, owner, &with_rules, cause->key)) {
-        cause_read_legacy(&with_rules, cause);
-        if (cause_primary(&e->st, cause->key) != NULL)
-            return (struct group_search_result){0};
-    }
     if (share_site_of_limit(&e->st, owner, facts->reason, cause))
         return (struct group_search_result){0};
     return search_similar(&e->st, now, owner, cause);
@@ -203,8 +163,6 @@ void group_describe(struct engine *e, const struct failure_cause *cause,
                     struct record_group *image) {
     cause_title(cause, false, &e->title);
     image->title = buf_span(&e->title);
-    if (!log_allows_format(e->log, GROUP_SIGNATURE_FORMAT))
-        return;
     image->site = cause->signature.site;
     image->lines = cause->signature.lines;
     if (cause->signature.pattern.n <= PATTERN_STORED_MAX)

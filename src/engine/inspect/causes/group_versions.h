@@ -8,7 +8,7 @@
 /* Returns the id, or VERSION_NONE. */
 uint8_t group_version_find(const struct record_group *image, struct span version);
 /* Adds a version and returns its id, or VERSION_NONE if none is free. A full list drops its oldest version, preferably one without
- * letters; that needs GROUP_VERSION_IDS_FORMAT. */
+ * letters. */
 uint8_t group_version_add(const struct engine_state *st, struct record_group *image,
                           struct span version);
 /* True if the cause is already known on this version, and `q` has workers of a later version on which it is not. */

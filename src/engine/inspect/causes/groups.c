@@ -10,7 +10,6 @@
 #include "engine/store/append.h"
 #include "engine/store/cause_status.h"
 #include "engine/store/damage.h"
-#include "engine/store/record_types.h"
 #include "engine/store/space.h"
 #include "model/content/placeholder.h"
 
@@ -35,12 +34,6 @@ static void begin_group(struct engine *e, int64_t now, const struct queue *q,
     if (primary && c->image.source.n == 0) /* the new group becomes the primary one */
         c->image.rules = primary->image.rules;
     c->is_written = true;
-}
-
-/* The time of death cannot date an alert, because a source collects its letters later. */
-static void announce(const struct engine *e, int64_t at, struct record_group *image) {
-    if (log_allows_format(e->log, GROUP_RULES_FORMAT))
-        image->announce_at = at;
 }
 
 void group_set_state(struct record_group *image, enum group_state state, int64_t now) {
@@ -73,7 +66,7 @@ static bool reopen(const struct engine *e, int64_t now, const struct queue *q, s
     if (!regresses && image->announce_at != TIME_NEVER)
         return ends_acknowledgement;
     const bool is_superseded = group_version_is_superseded(q, now, image, version);
-    announce(e, is_superseded ? TIME_NEVER : now, image);
+    image->announce_at = is_superseded ? TIME_NEVER : now;
     if (regresses) {
         group_set_state(image, GROUP_OPEN, now);
         image->regressed_at = now;
@@ -95,9 +88,7 @@ static struct group *find_group(const struct engine *e, const struct queue *q, s
 static void finish_choice(const struct engine *e, struct group_choice *ret,
                           struct span worker_version) {
     ret->version = group_version_find(&ret->image, worker_version);
-    if (ret->version == VERSION_NONE && worker_version.n > 0 &&
-        (ret->image.version_count < GROUP_VERSIONS_STORED ||
-         log_allows_format(e->log, GROUP_VERSION_IDS_FORMAT))) {
+    if (ret->version == VERSION_NONE && worker_version.n > 0) {
         ret->version = group_version_add(&e->st, &ret->image, worker_version);
         ret->is_written |= ret->version != VERSION_NONE;
     }
@@ -149,7 +140,7 @@ bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
     } else if (make_room(e, q, group_owner(&e->st, route->model), key, model->key, ret)) {
         begin_like(e, now, q, route->model, key, ret);
         ret->image.title = route->title;
-        announce(e, stays ? now : 0, &ret->image);
+        ret->image.announce_at = stays ? now : 0;
     } else {
         return false;
     }
@@ -168,7 +159,7 @@ static bool expects_reports(const struct engine *e) {
     bool has_reporter = e->reports.index != NULL;
     for (size_t i = 0; i < e->st.tokens.count && !has_reporter; i++)
         has_reporter = e->st.tokens.items[i].token.roles & 1U << ROLE_REPORT;
-    return has_reporter && record_type_is_allowed(e, RECORD_REPORT);
+    return has_reporter;
 }
 
 bool group_awaits_errors(const struct engine *e, const struct group *g) {
@@ -217,9 +208,9 @@ void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
         begin_group(e, now, q, facts, cause->key, ret);
         safe_titles_note(e, subject, facts, cause);
         group_describe(e, cause, &ret->image);
-        if (stays &&
-            subject.died_at != now) /* otherwise the death dates the alert, in any format */
-            announce(e, now, &ret->image);
+        /* The time of death cannot date the alert if a source has collected the letter later. */
+        if (stays && subject.died_at != now)
+            ret->image.announce_at = now;
         placeholder_delay_alerts(e, now, facts, &ret->image);
     }
     finish_choice(e, ret, worker_version);

@@ -23,6 +23,8 @@
 
 #include <stdio.h>
 
+#define REGROUP_ROOM (4 * LOG_DEATH_ROOM)
+
 /* -- one letter -------------------------------------------------------------------------------- */
 
 static struct span version_of(const struct engine_state *st, const struct letter *l) {
@@ -51,12 +53,15 @@ static bool read_cause_facts(struct engine *e, const struct slot *s, const struc
     return true;
 }
 
-/* Chooses the letter's new group in `home`. False if it stays. */
-static bool choose_cause(struct engine *e, int64_t now, const struct slot *s,
-                         const struct queue *home, enum regroup_task task,
-                         struct group_choice *ret) {
+bool regroup_choose(struct engine *e, int64_t now, const struct slot *s, enum regroup_task task,
+                    struct group_choice *ret) {
+    if (message_is_set_aside(e, s))
+        return false;
     const struct letter *l = slot_letter(&e->st, s);
     const struct group *from = group_at(&e->st, l->group);
+    /* The owner's group comes first, since it keeps the rules and notes of the cause. */
+    const struct queue *home = queue_by_name(&e->st, group_owner(&e->st, from));
+    home = home != NULL ? home : queue_at(&e->st, s->queue);
     const struct group_subject subject = {.slot = s};
     struct failure_facts facts;
     if (task == REGROUP_RECOMPUTE && read_cause_facts(e, s, from, &facts)) {
@@ -82,8 +87,7 @@ static void admit(const struct engine *e, const struct letter *l, struct group_c
     c->is_written = true;
 }
 
-/* A new cause continues the work on the old one. An existing cause only fills its gaps, once. */
-static void hand_over(const struct record_group *old, bool is_new, struct record_group *image) {
+void regroup_hand_over(const struct record_group *old, bool is_new, struct record_group *image) {
     if (image->owner.n == 0)
         image->owner = old->owner;
     if (image->note.n == 0)
@@ -115,7 +119,7 @@ static void link_causes(struct engine *e, const struct letter *l, struct group_c
     const bool is_new = cause_primary(&e->st, c->image.key) == NULL;
     const bool is_first = add_successor(&old.rules, c->image.key);
     if (is_new || is_first)
-        hand_over(&old, is_new, &c->image);
+        regroup_hand_over(&old, is_new, &c->image);
     admit(e, l, c);
     log_frame_begin(e->log, c->bytes + group_bytes(&c->image) + group_bytes(&old));
     group_append(e, c);
@@ -147,24 +151,17 @@ static void move_copy(struct engine *e, int64_t now, const struct slot *s,
         letter_lease_set(&e->st, l->slot, lease);
 }
 
-void letter_regroup(struct engine *e, int64_t now, const struct slot *s, enum regroup_task task) {
-    if (message_is_set_aside(e, s))
-        return;
+void regroup_move(struct engine *e, int64_t now, const struct slot *s,
+                  struct group_choice *choice) {
     const struct letter *l = slot_letter(&e->st, s);
     const uint64_t old_key = group_at(&e->st, l->group)->image.key;
-    /* The owner's group comes first, since it keeps the rules and notes of the cause. */
-    const struct queue *home =
-        queue_by_name(&e->st, group_owner(&e->st, group_at(&e->st, l->group)));
-    struct group_choice choice;
-    if (!choose_cause(e, now, s, home != NULL ? home : queue_at(&e->st, s->queue), task, &choice))
-        return;
-    link_causes(e, l, &choice);
-    objectives_note_regrouping(e, l, group_by_number(&e->st, choice.group));
+    link_causes(e, l, choice);
+    objectives_note_regrouping(e, l, group_by_number(&e->st, choice->group));
     for (; s != NULL && s->state != STATE_PROCESSING; s = copy_next(&e->st, s)) {
         if (!log_has_room(e->log, LOG_USE_SETTLE, 2 * LOG_DEATH_ROOM))
             return;
         if (group_at(&e->st, slot_letter(&e->st, s)->group)->image.key == old_key)
-            move_copy(e, now, s, &choice);
+            move_copy(e, now, s, choice);
     }
 }
 
@@ -185,14 +182,13 @@ static const struct group *current_cause(struct engine *e) {
     return NULL;
 }
 
-static void emit_group(struct engine *e, const struct record_group *image) {
+void emit_group(struct engine *e, const struct record_group *image) {
     log_frame_begin(e->log, group_bytes(image));
     append_group(e, image);
     log_frame_end(e->log);
 }
 
-/* A job that is selecting must see the causes as its plan did. */
-static bool is_job_selecting(const struct engine_state *st) {
+bool regroup_must_wait(const struct engine_state *st) {
     for (uint32_t i = 0; i < st->job_count; i++) {
         const struct record_job *j = &st->jobs[i]->image;
         if (j->selecting && (j->state == JOB_SAMPLING || j->state == JOB_RUNNING))
@@ -201,15 +197,16 @@ static bool is_job_selecting(const struct engine_state *st) {
     return false;
 }
 
-#define LETTER_COST (4 * COST_READ) /* its stack trace is parsed too */
+bool regroup_has_room(struct engine *e) {
+    return !is_disk_behind(e) && log_has_room(e->log, LOG_USE_OPTIONAL, REGROUP_ROOM);
+}
 
 bool engine_regroup_step(struct engine *e, int64_t now) {
-    if (!e->st.may_regroup || !log_allows_format(e->log, GROUP_RULES_FORMAT) ||
-        is_job_selecting(&e->st))
+    if (!e->st.may_regroup || e->is_upgrading_causes || regroup_must_wait(&e->st))
         return false;
-    for (struct time_budget budget = engine_budget(e); budget_take(&budget, LETTER_COST);) {
+    for (struct time_budget budget = engine_budget(e); budget_take(&budget, REGROUP_LETTER_COST);) {
         const struct group *g = current_cause(e);
-        if (g == NULL || is_disk_behind(e) || !log_has_room(e->log, LOG_USE_OPTIONAL, REGROUP_ROOM))
+        if (g == NULL || !regroup_has_room(e))
             return false;
         const struct letter *l =
             cause_letter_after(&e->st, e->regroup.key, (struct span){0}, e->regroup.after);
@@ -218,7 +215,9 @@ bool engine_regroup_step(struct engine *e, int64_t now) {
             if (!message_prefetch_in_order(e, s, PREFETCH_VIEW))
                 return false;
             e->regroup.after = letter_place_of(l);
-            letter_regroup(e, now, s, g->image.rules.task);
+            struct group_choice choice;
+            if (regroup_choose(e, now, s, g->image.rules.task, &choice))
+                regroup_move(e, now, s, &choice);
         } else {
             struct record_group image = g->image;
             image.rules.task = REGROUP_NONE;
@@ -246,8 +245,6 @@ enum err engine_regroup(struct engine *e, int64_t now, struct span queue, const 
     const struct queue *q = queue_by_name(&e->st, queue);
     if (q == NULL)
         return ERR_NO_QUEUE;
-    if (!log_allows_format(e->log, GROUP_RULES_FORMAT))
-        return ERR_OLD_NODE;
     uint64_t count = 0;
     size_t bytes = LOG_DEATH_ROOM;
     for (const struct group *at = NULL, *g; (g = cause_with_letters(&e->st, q, &at)); count++)
@@ -266,8 +263,6 @@ enum err engine_regroup(struct engine *e, int64_t now, struct span queue, const 
     for (const struct group *at = NULL, *g; (g = cause_with_letters(&e->st, q, &at));) {
         struct record_group image = g->image;
         image.rules.task = REGROUP_RECOMPUTE;
-        image.rules.is_retired = image.key < GROUP_KEY_V2_END || image.key >= GROUP_KEY_V3_END ||
-                                 (image.site & CAUSE_SITE_LEGACY) != 0;
         emit_group(e, &image);
     }
     e->regroup = (struct regroup_cursor){0};

@@ -7,9 +7,22 @@
  *    such a fence is cancelled, because its plan did not show that letter. */
 #pragma once
 
-#include "engine/store/append.h"
+#include "engine/inspect/causes/groups.h"
 
-/* Moves a dead letter and its unclaimed copies to the cause that `task` gives it. It stays if there is no room for a new group. The
- * caller has checked that the log has REGROUP_ROOM. */
-void letter_regroup(struct engine *e, int64_t now, const struct slot *s, enum regroup_task task);
-#define REGROUP_ROOM (4 * LOG_DEATH_ROOM)
+#define REGROUP_LETTER_COST (4 * COST_READ) /* its stack trace is parsed too */
+
+/* True while a job is selecting, because it must see the causes as its plan did. */
+bool regroup_must_wait(const struct engine_state *st);
+/* True if the log can take the records for one more letter. */
+bool regroup_has_room(struct engine *e);
+
+/* Chooses the cause that `task` gives a dead letter. False if it stays, as it does if there is no room for a new group. */
+bool regroup_choose(struct engine *e, int64_t now, const struct slot *s, enum regroup_task task,
+                    struct group_choice *ret);
+/* Moves the letter and its unclaimed copies there. */
+void regroup_move(struct engine *e, int64_t now, const struct slot *s, struct group_choice *choice);
+/* A new cause continues the work on the old one. An existing cause only fills its gaps. */
+void regroup_hand_over(const struct record_group *old, bool is_new, struct record_group *image);
+
+/* Appends a group in a frame of its own. */
+void emit_group(struct engine *e, const struct record_group *image);
