@@ -1,6 +1,7 @@
 /* The only C++ in the program: cctz has no C interface. */
 #include "base/time_zone.h"
 
+#include <algorithm>
 #include <cctz/time_zone.h>
 #include <cstdlib>
 #include <cstring>
@@ -141,4 +142,30 @@ zone_period time_zone_period(const time_zone *zone, int64_t instant) {
 
 int64_t time_zone_first_instant(const time_zone *zone, int64_t local) {
     return cctz::convert(cctz::civil_second() + local, zone->rules).time_since_epoch().count();
+}
+
+/* cctz also accepts spaces, fewer digits and leap seconds, so the form is checked first. */
+bool time_parse_rfc3339(const char *text, size_t bytes, rfc3339_time *ret) {
+    const std::string start = "0000-00-00T00:00:00";
+    std::string time(text, text + bytes), form;
+    for (char &c : time) {
+        c = c == 't' ? 'T' : c == 'z' ? 'Z' : c;
+        form += c >= '0' && c <= '9' ? '0' : c;
+    }
+    if (form.rfind(start, 0) != 0 || time[start.size() - 2] > '5')
+        return false;
+    const size_t digits_at = start.size() + (form.compare(start.size(), 2, ".0") == 0);
+    const size_t zone_at = digits_at == start.size()
+                               ? digits_at
+                               : std::min(form.find_first_not_of('0', digits_at), bytes);
+    const std::string zone = form.substr(zone_at),
+                      fraction = time.substr(digits_at, zone_at - digits_at);
+    cctz::time_point<cctz::seconds> at;
+    if ((!zone.empty() && zone != "Z" && zone != "+00:00" && zone != "-00:00") ||
+        !cctz::parse(zone.empty() ? "%Y-%m-%dT%H:%M:%S" : "%Y-%m-%dT%H:%M:%S%Ez",
+                     time.erase(start.size(), zone_at - start.size()), cctz::utc_time_zone(), &at))
+        return false;
+    *ret = {at.time_since_epoch().count(), std::stoi((fraction + "000000000").substr(0, 9)),
+            fraction.size(), !zone.empty()};
+    return true;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #ifdef __cplusplus
@@ -30,6 +31,15 @@ struct zone_period time_zone_period(const struct time_zone *zone, int64_t instan
 
 /* The first instant at which the zone's clocks show `local`; for a skipped time, the instant at which they pass it. */
 int64_t time_zone_first_instant(const struct time_zone *zone, int64_t local);
+
+struct rfc3339_time {
+    int64_t instant;
+    int32_t nanos; /* rounded down */
+    size_t fraction_digits;
+    bool has_zone;
+};
+/* Reads "2026-01-31T12:00:00.5+01:00", in either case. Without a zone it is UTC. A leap second is refused. */
+bool time_parse_rfc3339(const char *text, size_t bytes, struct rfc3339_time *ret);
 
 #ifdef __cplusplus
 }

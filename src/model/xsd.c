@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/clock.h"
+#include "base/time_zone.h"
 
 #include <errno.h>
 #include <math.h>
@@ -57,8 +58,8 @@ bool xsd_double_parse(struct span text, double *ret) {
 
 /* -- durations ------------------------------------------------------------------------------- */
 
-/* Reads ".DIGITS", if present, as thousandths. */
-static int64_t take_fraction(const char **at, bool rounds_up) {
+/* Reads ".DIGITS", if present, as thousandths, rounded up. */
+static int64_t take_fraction(const char **at) {
     int64_t ms = 0, weight = 100;
     bool has_more = false;
     if (**at != '.' || !is_digit((uint8_t)(*at)[1]))
@@ -67,7 +68,7 @@ static int64_t take_fraction(const char **at, bool rounds_up) {
         ms += weight * (**at - '0');
         has_more |= weight == 0 && **at != '0';
     }
-    return ms + (rounds_up && has_more);
+    return ms + has_more;
 }
 
 /* Adds the numbers that have one of the units, in that order. Returns how many there were. */
@@ -78,7 +79,7 @@ static unsigned take_units(const char **at, const char *units, const int64_t *un
         char *digits_end;
         int64_t n = strtoll(*at, &digits_end, 10);
         const char *end = digits_end;
-        int64_t fraction = take_fraction(&end, true);
+        int64_t fraction = take_fraction(&end);
         unit = *end != '\0' ? strchr(unit, *end) : NULL;
         if (unit == NULL || (end != digits_end && *unit != 'S'))
             break;
@@ -134,30 +135,13 @@ void xsd_duration_add(struct buf *out, int64_t ms) {
 
 /* -- times ----------------------------------------------------------------------------------- */
 
-static int two_digits(const char *at) {
-    return is_digit((uint8_t)at[0]) && is_digit((uint8_t)at[1]) ? (at[0] - '0') * 10 + at[1] - '0'
-                                                                : -1;
-}
-
 bool xsd_time_parse(struct span text, int64_t *ret_ms) {
-    const size_t seconds_end = TIME_TEXT_SIZE - 1;
     char copy[TEXT_SIZE];
-    int64_t ms;
-    if (text.n < seconds_end || !copy_text(text, "+-0123456789.:TZ", copy) || copy[10] != 'T')
+    struct rfc3339_time t;
+    if (!copy_text(text, "+-0123456789.:TZ", copy) || strcmp(copy, "1970") < 0 ||
+        !time_parse_rfc3339(copy, text.n, &t))
         return false;
-    copy[10] = ' ';
-    if (time_parse(span_of(copy, seconds_end), &ms) != OK)
-        return false;
-    const char *zone = copy + seconds_end;
-    ms += take_fraction(&zone, false);
-    if (*zone != '\0' && strcmp(zone, "Z") != 0) {
-        if (strlen(zone) != 6 || (*zone != '+' && *zone != '-') || zone[3] != ':' ||
-            two_digits(zone + 1) < 0 || two_digits(zone + 4) < 0)
-            return false;
-        int64_t minutes = two_digits(zone + 1) * 60 + two_digits(zone + 4);
-        ms += (*zone == '+' ? -60000 : 60000) * minutes;
-    }
-    *ret_ms = ms;
+    *ret_ms = t.instant * 1000 + t.nanos / 1000000;
     return true;
 }
 

@@ -1,5 +1,6 @@
 #include "base/clock.h"
 #include "base/rng.h"
+#include "base/time_zone.h"
 #include "check.h"
 
 #include <time.h>
@@ -152,12 +153,52 @@ static void set_back_again(void) {
     CHECK_EQ(c.times_back, 1);
 }
 
+static bool reads_rfc3339(const char *text, int64_t instant, int32_t nanos, bool has_zone) {
+    struct rfc3339_time t;
+    return time_parse_rfc3339(text, strlen(text), &t) && t.instant == instant && t.nanos == nanos &&
+           t.has_zone == has_zone;
+}
+
+static void rfc3339_is_read_strictly(void) {
+    CHECK(reads_rfc3339("2026-06-01T00:00:00Z", 1780272000, 0, true));
+    CHECK(reads_rfc3339("2026-06-01t00:00:00.25z", 1780272000, 250000000, true));
+    CHECK(reads_rfc3339("2026-06-01T01:30:00.1234567899+01:30", 1780272000, 123456789, true));
+    CHECK(reads_rfc3339("2026-05-31T23:00:00-01:00", 1780272000, 0, true));
+    CHECK(reads_rfc3339("2026-06-01T00:00:00.5", 1780272000, 500000000, false));
+    CHECK(reads_rfc3339("0001-01-01T00:00:00.5Z", -62135596800, 500000000, true));
+    CHECK(reads_rfc3339("9999-12-31T23:59:59Z", 253402300799, 0, true));
+    static const char *const wrong[] = {"",
+                                        "2026-06-01",
+                                        "2026-06-01 00:00:00Z",
+                                        " 2026-06-01T00:00:00Z",
+                                        "2026-06-01T00:00:00Z ",
+                                        "2026-6-1T00:00:00Z",
+                                        "12026-06-01T00:00:00Z",
+                                        "2026-02-29T00:00:00Z",
+                                        "2026-00-01T00:00:00Z",
+                                        "2026-06-00T00:00:00Z",
+                                        "2026-06-01T24:00:00Z",
+                                        "2026-06-30T23:59:60Z",
+                                        "2026-06-01T00:00:000Z",
+                                        "2026-06-01T00:00:00.Z",
+                                        "2026-06-01T00:00:00+01",
+                                        "2026-06-01T00:00:00+0100",
+                                        "2026-06-01T00:00:00+24:00",
+                                        "2026-06-01T00:00:00+01:60"};
+    struct rfc3339_time t;
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        CHECK(!time_parse_rfc3339(wrong[i], strlen(wrong[i]), &t));
+    CHECK(!time_parse_rfc3339("2026-06-01T00:00:00Z\0", 21, &t) &&
+          !time_parse_rfc3339(NULL, 0, &t));
+}
+
 int main(void) {
     RUN(known_times);
     RUN(other_times_are_clamped);
     RUN(every_day_agrees_with_the_library);
     RUN(only_the_exact_form_is_read);
     RUN(only_real_dates_are_read);
+    RUN(rfc3339_is_read_strictly);
     RUN(the_clocks_run);
     RUN(set_back_it_goes_on);
     RUN(set_back_again);

@@ -2,11 +2,11 @@
 
 #include "base/encoding.h"
 #include "base/json_count.h"
+#include "base/time_zone.h"
 #include "wire/pubsub/fields.h"
 
 #include <ctype.h>
 #include <math.h>
-#include <time.h>
 
 enum { NAME_BYTES = 64 };
 
@@ -59,7 +59,7 @@ static bool fail_unknown(struct reader *r, const ProtobufCMessage *m, struct spa
 /* -- values that are written as strings ------------------------------------------------------ */
 
 static bool skip(struct span *s, char c) {
-    if (s->n == 0 || tolower(s->p[0]) != c)
+    if (s->n == 0 || s->p[0] != c)
         return false;
     *s = span_of(s->p + 1, s->n - 1);
     return true;
@@ -109,32 +109,14 @@ static bool parse_duration(struct span s, Ps__Duration *d) {
     return true;
 }
 
-static bool take_part(struct span *s, size_t digits, uint64_t max, char separator, int *ret_value) {
-    uint64_t value;
-    bool ok = take_digits(s, digits, digits, &value) && value <= max;
-    *ret_value = (int)value;
-    return ok && (separator == '\0' || skip(s, separator));
-}
-
 bool pb_parse_timestamp(struct span s, Ps__Timestamp *t) {
-    struct tm tm = {0};
-    int month, day, hours = 0, minutes = 0;
-    if (!take_part(&s, 4, 9999, '-', &tm.tm_year) || !take_part(&s, 2, 12, '-', &month) ||
-        !take_part(&s, 2, 31, 't', &day) || !take_part(&s, 2, 23, ':', &tm.tm_hour) ||
-        !take_part(&s, 2, 59, ':', &tm.tm_min) || !take_part(&s, 2, 59, '\0', &tm.tm_sec) ||
-        !take_fraction(&s, &t->nanos))
+    struct rfc3339_time time;
+    if (!time_parse_rfc3339((const char *)s.p, s.n, &time) || !time.has_zone ||
+        time.fraction_digits > 9)
         return false;
-    int sign = skip(&s, '+') ? 1 : skip(&s, '-') ? -1 : 0;
-    if (sign == 0 ? !skip(&s, 'z')
-                  : !take_part(&s, 2, 23, ':', &hours) || !take_part(&s, 2, 59, '\0', &minutes))
-        return false;
-    tm.tm_year -= 1900;
-    tm.tm_mon = month - 1;
-    tm.tm_mday = day;
-    t->seconds = timegm(&tm) - (int64_t)sign * (hours * 3600 + minutes * 60);
-    /* timegm moves a day that does not exist into another month. */
-    return s.n == 0 && tm.tm_mon == month - 1 && t->seconds >= PB_TIMESTAMP_MIN &&
-           t->seconds <= PB_SECONDS_MAX;
+    t->seconds = time.instant;
+    t->nanos = time.nanos;
+    return t->seconds >= PB_TIMESTAMP_MIN && t->seconds <= PB_SECONDS_MAX;
 }
 
 static bool parse_mask(struct reader *r, struct span s, Ps__FieldMask *mask) {
