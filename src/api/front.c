@@ -27,14 +27,9 @@ static_assert(LIMIT_REPLY + 2 * (LIMIT_PAYLOAD_MOST / 3 * 4) + 3 * LIMIT_REPLY <
                   LIMIT_REPLY + 12 * LIMIT_PAYLOAD_ESCAPED + 3 * LIMIT_REPLY < HTTP_REPLY_MAX,
               "a reply has room for the largest messages, and their headers and stories");
 
-static void trim(struct buf *b) {
-    if (b->cap > KEEP_BYTES)
-        buf_release(b);
-}
-
 void api_trim(struct api *api) {
-    trim(&api->later_body);
-    trim(&api->enqueue.bytes);
+    buf_trim(&api->later_body, KEEP_BYTES);
+    buf_trim(&api->enqueue.bytes, KEEP_BYTES);
 }
 
 static struct http_limits limits_of(struct service *s) {

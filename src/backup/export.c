@@ -5,6 +5,7 @@
 #include "backup/bounded_io.h"
 #include "backup/files.h"
 #include "backup/verifier.h"
+#include "base/json_merge.h"
 #include "engine/kept_copies.h"
 #include "engine/letters.h"
 #include "engine/messages.h"
@@ -72,7 +73,7 @@ static bool write_message(struct walk *w, const struct list *list, uint64_t id) 
     json_writer_init(&json, &w->line);
     story_write_message(w->engine, &m, VIEW_EXACT, x->backup_at, &json);
     if (w->wants_parking) {
-        w->line.n--; /* reopens the object */
+        json_reopen(&w->line);
         buf_add_str(&w->line, ",\"parks_key\":true}");
     }
     return x->write(x->ctx, buf_span(&w->line));

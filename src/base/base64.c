@@ -27,6 +27,14 @@ void base64_encode(struct span bytes, struct buf *out) {
     }
 }
 
+void base64_encode_url(struct span bytes, struct buf *out) {
+    size_t i = out->n;
+    base64_encode(bytes, out);
+    for (; i < out->n && out->p[i] != '='; i++)
+        out->p[i] = out->p[i] == '+' ? '-' : out->p[i] == '/' ? '_' : out->p[i];
+    out->n = i;
+}
+
 /* Or-ing several values keeps the bit of 64, which stands for no digit. A table: the digits of what
  * is sent are as random as it is, and a wrong guess of a branch costs more than all the rest. */
 static const uint8_t base64_values[256] = {

@@ -65,6 +65,12 @@ void buf_init(struct buf *b, size_t max); /* allocates nothing */
 void buf_release(struct buf *b);
 void buf_clear(struct buf *b); /* keeps the memory */
 
+/* Releases a scratch buffer that has grown beyond `keep_bytes`. */
+static inline void buf_trim(struct buf *b, size_t keep_bytes) {
+    if (b->cap > keep_bytes)
+        buf_release(b);
+}
+
 void buf_enlarge(struct buf *b, size_t n); /* for buf_reserve */
 
 /* Room for n more bytes at the end; the caller fills them and adds to b->n. */

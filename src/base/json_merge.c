@@ -1,5 +1,14 @@
 #include "base/json_merge.h"
 
+#include <assert.h>
+
+void json_reopen(struct buf *out) {
+    if (out->n == 0)
+        buf_add_str(out, "{}");
+    assert(out->p[out->n - 1] == '}');
+    out->n--;
+}
+
 void json_add_name(struct span name, struct buf *out) {
     if (out->p[out->n - 1] != '{')
         buf_add_byte(out, ',');

@@ -6,6 +6,8 @@
 /* Appends `target` with a JSON merge patch (RFC 7396) applied. `target` may be NULL. */
 void json_merge(const struct json *target, const struct json *patch, struct buf *out);
 
+/* Removes the closing brace of the object with which `out` ends, so that members can follow. An empty `out` begins a new object. */
+void json_reopen(struct buf *out);
 /* Appends `"name":`, escaped, after a comma unless `out` ends with the object's opening brace. */
 void json_add_name(struct span name, struct buf *out);
 /* Appends the members of an object (may be NULL) to an open object, except the named one. */

@@ -1,5 +1,6 @@
 #include "credentials/google_file.h"
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/encoding.h"
 #include "base/json_member.h"
@@ -170,14 +171,6 @@ bool google_file_read(struct credential_fetch *f, const char *name, const struct
 
 /* -- the assertion --------------------------------------------------------------------------- */
 
-static void add_base64url(struct span bytes, struct buf *out) {
-    size_t i = out->n;
-    base64_encode(bytes, out);
-    for (; i < out->n && out->p[i] != '='; i++)
-        out->p[i] = out->p[i] == '+' ? '-' : out->p[i] == '/' ? '_' : out->p[i];
-    out->n = i;
-}
-
 static void add_header_and_claims(const struct json *key, const char *scope, struct buf *out) {
     const uint64_t now = (uint64_t)clock_now_ms() / 1000;
     struct buf text;
@@ -190,7 +183,7 @@ static void add_header_and_claims(const struct json *key, const char *scope, str
     if (member_text(key, "private_key_id").n > 0)
         member_put_text(&w, "kid", member_text(key, "private_key_id"));
     json_end(&w, '}');
-    add_base64url(buf_span(&text), out);
+    base64_encode_url(buf_span(&text), out);
     buf_add_byte(out, '.');
 
     buf_clear(&text);
@@ -202,7 +195,7 @@ static void add_header_and_claims(const struct json *key, const char *scope, str
     member_put_number(&w, "iat", now);
     member_put_number(&w, "exp", now + ASSERTION_SECONDS);
     json_end(&w, '}');
-    add_base64url(buf_span(&text), out);
+    base64_encode_url(buf_span(&text), out);
     buf_release(&text);
 }
 
@@ -219,7 +212,7 @@ static bool add_signature(struct span pem, struct buf *out) {
               EVP_DigestSign(digest, signature, &n, out->p, out->n) == 1;
     if (ok) {
         buf_add_byte(out, '.');
-        add_base64url(span_of(signature, n), out);
+        base64_encode_url(span_of(signature, n), out);
     }
     EVP_MD_CTX_free(digest);
     EVP_PKEY_free(key);

@@ -2,6 +2,7 @@
  * provider is therefore also passed on at once. Neither path waits for the provider. */
 #include "credentials/kafka.h"
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/crash.h"
 #include "base/json_member.h"
@@ -62,15 +63,6 @@ bool kafka_auth_check(const struct credential_provider *provider,
 
 /* -- tokens ---------------------------------------------------------------------------------- */
 
-static void add_base64url(struct span bytes, struct buf *out) {
-    const size_t start = out->n;
-    base64_encode(bytes, out);
-    while (out->p[out->n - 1] == '=')
-        out->n--;
-    for (uint8_t *c = out->p + start; c < out->p + out->n; c++)
-        *c = *c == '+' ? '-' : *c == '/' ? '_' : *c;
-}
-
 /* A presigned URL, which is signed anew each time. Returns when it expires. */
 static int64_t write_msk_token(const struct credential_config *config, const struct credential *c,
                                struct buf *out) {
@@ -84,7 +76,7 @@ static int64_t write_msk_token(const struct credential_config *config, const str
                                       .now = clock_now_ms()};
     struct buf url = {.max = SIZE_MAX};
     aws_msk_url(&signer, &url);
-    add_base64url(buf_span(&url), out);
+    base64_encode_url(buf_span(&url), out);
     buf_release(&url);
     return signer.now + MSK_TOKEN_LIFETIME_MS;
 }
@@ -101,11 +93,11 @@ static void write_google_token(const struct credential_config *config, const str
     member_put_number(&w, "iat", (uint64_t)(clock_now_ms() / 1000));
     member_put_number(&w, "exp", (uint64_t)(expires_at / 1000));
     json_end(&w, '}');
-    add_base64url(span_str("{\"typ\":\"JWT\",\"alg\":\"GOOG_OAUTH2_TOKEN\"}"), out);
+    base64_encode_url(span_str("{\"typ\":\"JWT\",\"alg\":\"GOOG_OAUTH2_TOKEN\"}"), out);
     buf_add_byte(out, '.');
-    add_base64url(buf_span(&claims), out);
+    base64_encode_url(buf_span(&claims), out);
     buf_add_byte(out, '.');
-    add_base64url(span_str(c->token), out);
+    base64_encode_url(span_str(c->token), out);
     buf_release(&claims);
 }
 

@@ -343,8 +343,7 @@ static bool answer(struct connection *k, const struct request *request) {
         reply(k, &r);
     }
     free(input);
-    if (h->body.cap > KEEP_BYTES)
-        buf_release(&h->body);
+    buf_trim(&h->body, KEEP_BYTES);
     return true;
 }
 

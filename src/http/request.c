@@ -1,5 +1,6 @@
 #include "http/request.h"
 
+#include "base/encoding.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -429,14 +430,6 @@ enum parsed request_parse(struct request_parser *p, struct span in, struct reque
 
 /* -- headers that only some requests are asked for ------------------------------------------------ */
 
-static struct span trim(struct span s) {
-    while (s.n > 0 && (s.p[0] == ' ' || s.p[0] == '\t'))
-        s = span_of(s.p + 1, s.n - 1);
-    while (s.n > 0 && strchr(" \t\r", s.p[s.n - 1]) != NULL)
-        s.n--;
-    return s;
-}
-
 /* Cuts a line off, with its end. */
 static struct span next_line(struct span *rest) {
     const uint8_t *end = rest->n > 0 ? memchr(rest->p, '\n', rest->n) : NULL;
@@ -457,7 +450,7 @@ bool request_next_named(struct span *rest, struct span name, struct span *ret_va
     while ((line = next_line(rest)).n > 1) { /* the empty one has a \r */
         if (line.n > name.n && line.p[name.n] == ':' && memchr(line.p, ':', name.n) == NULL &&
             strncasecmp((const char *)line.p, (const char *)name.p, name.n) == 0) {
-            *ret_value = trim(span_of(line.p + name.n + 1, line.n - name.n - 1));
+            *ret_value = encoding_trim(span_of(line.p + name.n + 1, line.n - name.n - 1));
             return true;
         }
     }

@@ -48,8 +48,7 @@ static void close_segment(struct log_fetch *f) {
 
 void log_fetch_pause(struct log_fetch *f) {
     close_segment(f);
-    if (f->bytes.cap > KEPT_BYTES_MAX)
-        buf_release(&f->bytes);
+    buf_trim(&f->bytes, KEPT_BYTES_MAX);
 }
 
 void log_fetch_free(struct log_fetch *f) {

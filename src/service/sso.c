@@ -1,5 +1,6 @@
 #include "service/sso.h"
 
+#include "base/encoding.h"
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -42,21 +43,13 @@ static bool is_one_of(uint8_t c, const char *characters) {
     return c != '\0' && strchr(characters, c) != NULL;
 }
 
-static struct span trim(struct span s) {
-    while (s.n > 0 && is_one_of(s.p[0], BLANKS))
-        s = span_of(s.p + 1, s.n - 1);
-    while (s.n > 0 && is_one_of(s.p[s.n - 1], BLANKS))
-        s.n--;
-    return s;
-}
-
 /* Removes the next non-empty item from `rest`, and trims it. Returns false at the end. */
 static bool next_item(struct span *rest, const char *separators, struct span *ret_item) {
     while (rest->n > 0) {
         size_t n = 0;
         while (n < rest->n && !is_one_of(rest->p[n], separators))
             n++;
-        *ret_item = trim(span_of(rest->p, n));
+        *ret_item = encoding_trim(span_of(rest->p, n));
         n += n < rest->n;
         *rest = span_of(rest->p + n, rest->n - n);
         if (ret_item->n > 0)
@@ -106,7 +99,7 @@ static bool add_grant(struct sso *s, struct span text, bool is_for_users, struct
     const char *kind = is_for_users ? "user" : "group";
     struct span roles, queues, item;
     if (!next_item(&text, BLANKS, &roles) || !next_item(&text, BLANKS, &queues) ||
-        trim(text).n == 0 || roles.p[roles.n - 1] == ',' || queues.p[queues.n - 1] == ',')
+        encoding_trim(text).n == 0 || roles.p[roles.n - 1] == ',' || queues.p[queues.n - 1] == ',')
         return trouble_say(t,
                            "must be %s, without spaces in the two lists, such "
                            "as: read,produce orders*,billing* %s",
@@ -114,14 +107,14 @@ static bool add_grant(struct sso *s, struct span text, bool is_for_users, struct
     if (memchr(text.p, ',', text.n) != NULL)
         return trouble_say(t, "a %s name cannot contain a comma; add one grant for each %s", kind,
                            kind);
-    if (is_one_of(queues.p[0], QUOTES) || is_one_of(trim(text).p[0], QUOTES))
+    if (is_one_of(queues.p[0], QUOTES) || is_one_of(encoding_trim(text).p[0], QUOTES))
         return trouble_say(t, "put quotes around the whole grant, not around a part of it");
     if (!span_is_utf8(queues))
         return trouble_say(t, "the queue patterns must be UTF-8");
     if (s->grant_count == SSO_GRANTS_MAX)
         return trouble_say(t, "at most %d grants are allowed", SSO_GRANTS_MAX);
     struct sso_grant *g = &s->grants[s->grant_count++];
-    g->subject = trim(text);
+    g->subject = encoding_trim(text);
     g->is_for_users = is_for_users;
     buf_init(&g->queues, SIZE_MAX);
     while (next_item(&roles, ",", &item)) {

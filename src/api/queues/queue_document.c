@@ -110,14 +110,14 @@ struct json *queue_document_patch(const struct queue_view *q, const struct json 
     struct buf text;
     buf_init(&text, SIZE_MAX);
     add_patch_base(&policy, *q->texts, &text);
-    text.n--; /* reopens the object */
+    json_reopen(&text);
     if (json_is(json_get(patch, "protocols"), JSON_OBJECT)) {
         json_add_name(span_str("protocols"), &text);
         add_protocols(q, NULL, &text);
     }
     struct json *current = finish_object(&text);
     json_merge(current, patch, &text);
-    text.n--;
+    json_reopen(&text);
     /* A null that removed nothing stays, so that validation reports a misspelled name. So does a null
      * breaker, because a push queue has one by default. */
     for (size_t i = 0; i < json_count(patch); i++) {

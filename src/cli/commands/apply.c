@@ -19,6 +19,7 @@
 #include "cli/text.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "base/mem.h"
 #include "cli/policy/declared.h"
 #include "model/policy/alert.h"
@@ -248,7 +249,7 @@ static void begin_put(struct apply *a, struct remote *r, const struct policy_ent
     json_dump_exact(own, &r->body);
     json_free(own);
     json_free(whole);
-    r->body.n--; /* reopens the object */
+    json_reopen(&r->body);
     for (const char *const *name = STICKY_MEMBERS; *name != NULL; name++)
         if (json_is(json_get(e->given, *name), JSON_NULL))
             buf_printf(&r->body, ",\"%s\":null", *name);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "cli/group/error.h"
 #include "cli/group/hook.h"
 #include "cli/out.h"
@@ -330,7 +331,7 @@ static void print_document(const struct cli *cli, const struct group_page *p) {
     buf_init(&text, TEXT_BYTES_MAX);
     json_dump(p->group, &text);
     if (p->letters != NULL && text.n > 2) {
-        text.n--; /* the bracket */
+        json_reopen(&text);
         buf_add_str(&text, ",\"newest_letter\":");
         json_writer_init(&w, &text);
         if (json_get(p->newest, "death") != NULL) {

@@ -1,6 +1,7 @@
 #include "cli/policy/policy_file.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "base/mem.h"
 #include "cli/input.h"
 #include "cli/policy/declared.h"
@@ -242,7 +243,7 @@ static struct json *settings_of(const struct policy_entry *e) {
     struct json_writer w;
     json_writer_init(&w, &text);
     policy_to_masked_json(&e->policy, &e->texts, &w);
-    text.n--; /* reopens the object */
+    json_reopen(&text);
     buf_add_str(&text, ",\"protocols\":{");
     protocol_settings_export(buf_span(&e->stored_protocols), &text);
     buf_add_str(&text, "}}");

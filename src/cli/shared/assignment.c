@@ -1,14 +1,8 @@
 #include "cli/shared/assignment.h"
 
-#include <string.h>
+#include "base/encoding.h"
 
-static struct span trim(struct span s) {
-    while (s.n > 0 && strchr(" \t\r\n", s.p[0]) != NULL)
-        s = span_of(s.p + 1, s.n - 1);
-    while (s.n > 0 && strchr(" \t\r\n", s.p[s.n - 1]) != NULL)
-        s.n--;
-    return s;
-}
+#include <string.h>
 
 /* What stands before and behind a sign of the item. */
 static void cut_at(const char *item, const char *sign, struct span *ret_name,
@@ -33,11 +27,11 @@ bool assignment_of_header(const char *item, struct span *ret_name, struct span *
         return false;
     struct span name, value;
     cut_at(item, colon != NULL ? colon : equals, &name, &value);
-    struct span trimmed = trim(name);
+    struct span trimmed = encoding_trim(name);
     if (trimmed.n == 0)
         return false;
     *ret_name = trimmed;
-    *ret_value = colon != NULL || trimmed.n < name.n ? trim(value) : value;
+    *ret_value = colon != NULL || trimmed.n < name.n ? encoding_trim(value) : value;
     return true;
 }
 
@@ -60,7 +54,7 @@ bool assignment_of_path(const char *item, struct span *ret_path, struct span *re
         return false;
     struct span path, value;
     cut_at(item, equals, &path, &value);
-    *ret_path = trim(path);
-    *ret_value = trim(value);
+    *ret_path = encoding_trim(path);
+    *ret_value = encoding_trim(value);
     return true;
 }

@@ -18,8 +18,7 @@ void reader_close(struct message_reader *r) {
     buf_clear(&r->stored_headers);
     buf_clear(&r->masked_headers);
     for (size_t i = 0; i < sizeof r->scratch / sizeof *r->scratch; i++)
-        if (r->scratch[i].cap > SCRATCH_KEPT_BYTES)
-            buf_release(&r->scratch[i]);
+        buf_trim(&r->scratch[i], SCRATCH_KEPT_BYTES);
 }
 
 void reader_release(struct message_reader *r) {

@@ -1,5 +1,6 @@
 #include "model/metadata/message_json.h"
 
+#include "base/json_merge.h"
 #include "base/limits.h"
 #include "model/metadata/metadata_json.h"
 #include "model/uid.h"
@@ -160,12 +161,9 @@ static void read_uid(struct content *c, const struct fields *f, struct buf *byte
         c->headers_at = bytes->n + 1;
         buf_add_byte(bytes, '{');
     } else {
-        bytes->p[bytes->n - 1] = ','; /* in place of the closing brace */
+        json_reopen(bytes);
     }
-    struct json_writer w;
-    json_writer_init(&w, bytes);
-    buf_add_str(bytes, "\"" UID_HEADER "\":");
-    json_put_string(&w, uid);
+    json_add_string(span_str(UID_HEADER), uid, bytes);
     buf_add_byte(bytes, '}');
     c->headers.n = bytes->n - (c->headers_at - 1);
     if (c->headers.n > LIMIT_HEADERS)

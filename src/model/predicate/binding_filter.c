@@ -1,6 +1,7 @@
 #include "model/predicate/binding_filter.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "base/limits.h"
 #include "model/predicate/attribute_filter.h"
 
@@ -78,13 +79,8 @@ bool binding_filter_is_valid(struct span arguments, struct predicate_error *ret_
 void binding_filter_add(struct buf *arguments, struct span filter) {
     if (filter.n == 0)
         return;
-    if (arguments->n == 0)
-        buf_add_str(arguments, "{}");
-    arguments->n--; /* the closing brace */
-    buf_printf(arguments, "%s\"" BINDING_FILTER_ARGUMENT "\":", arguments->n > 1 ? "," : "");
-    struct json_writer w;
-    json_writer_init(&w, arguments);
-    json_put_string(&w, filter);
+    json_reopen(arguments);
+    json_add_string(span_str(BINDING_FILTER_ARGUMENT), filter, arguments);
     buf_add_byte(arguments, '}');
 }
 

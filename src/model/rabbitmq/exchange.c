@@ -1,5 +1,6 @@
 #include "model/rabbitmq/exchange.h"
 
+#include "base/json_merge.h"
 #include "base/mem.h"
 #include "model/rabbitmq/delayed_retry.h"
 
@@ -425,10 +426,9 @@ static const struct {
 enum { ARGUMENTS = sizeof arguments / sizeof arguments[0] };
 
 void arguments_add_type(struct buf *text, enum queue_type type) {
-    if (text->n == 0)
-        buf_add_str(text, "{}");
-    text->n--; /* the brace */
-    buf_printf(text, "%s\"x-queue-type\":\"%s\"}", text->n > 1 ? "," : "", queue_type_name(type));
+    json_reopen(text);
+    json_add_string(span_str("x-queue-type"), span_str(queue_type_name(type)), text);
+    buf_add_byte(text, '}');
 }
 
 enum queue_type queue_type_by_default(enum queue_type wanted, bool durable, bool exclusive,

@@ -3,40 +3,13 @@
 #include "base/json.h"
 #include "base/le.h"
 #include "base/mem.h"
-#include "base/varint.h"
+#include "base/protobuf_field.h"
 #include "model/schema/decode_limits.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
-
-struct wire_field {
-    uint32_t number;
-    enum wire_type type;
-    uint64_t varint;
-    struct span bytes; /* empty for a varint, but p is always the field's position */
-};
-
 static bool write_message(struct span data, unsigned depth, struct buf *out);
-
-static bool take_field(struct span *in, struct wire_field *f) {
-    uint64_t tag;
-    if (!take_varint(in, &tag) || tag >> 3 == 0 || tag > UINT32_MAX)
-        return false;
-    *f = (struct wire_field){.number = (uint32_t)(tag >> 3), .type = tag & 7, .bytes.p = in->p};
-    switch (f->type) {
-    case WIRE_VARINT:
-        return take_varint(in, &f->varint);
-    case WIRE_FIXED64:
-        return take_bytes(in, 8, &f->bytes);
-    case WIRE_BYTES:
-        return take_varint(in, &f->varint) && take_bytes(in, f->varint, &f->bytes);
-    case WIRE_FIXED32:
-        return take_bytes(in, 4, &f->bytes);
-    }
-    return false;
-}
 
 static int compare_fields(const void *left, const void *right) {
     const struct wire_field *a = left, *b = right;
@@ -99,11 +72,11 @@ static bool write_message(struct span data, unsigned depth, struct buf *out) {
     size_t count = 0;
     struct wire_field ignored;
     for (struct span rest = data; rest.n > 0; count++)
-        if (depth > DECODE_DEPTH_MAX || !take_field(&rest, &ignored))
+        if (depth > DECODE_DEPTH_MAX || !take_wire_field(&rest, &ignored))
             return false;
     struct wire_field *fields = mem_alloc((count + 1) * sizeof *fields); /* ends with number 0 */
     for (size_t i = 0; i < count; i++)
-        (void)take_field(&data, &fields[i]);
+        (void)take_wire_field(&data, &fields[i]);
     qsort(fields, count, sizeof *fields, compare_fields);
     buf_add_byte(out, '{');
     for (size_t i = 0; i < count; i++) {

@@ -51,11 +51,6 @@ void amqp_free(struct amqp *a) {
     free(a);
 }
 
-static void trim(struct buf *b) {
-    if (b->cap > KEEP_BYTES)
-        buf_release(b);
-}
-
 void amqp_turn(struct amqp *a) {
     if (a->awaits_disk_space && service_has_room(a->service)) {
         session_look_at_disk(a);
@@ -64,12 +59,12 @@ void amqp_turn(struct amqp *a) {
     session_flush_dirty(a);
     if (a->failed != NULL || a->dirty != NULL)
         loop_again(a->service->loop);
-    trim(&a->json);
-    trim(&a->packed);
-    trim(&a->packed_envelope);
-    trim(&a->headers);
-    trim(&a->scratch);
-    trim(&a->sink);
+    buf_trim(&a->json, KEEP_BYTES);
+    buf_trim(&a->packed, KEEP_BYTES);
+    buf_trim(&a->packed_envelope, KEEP_BYTES);
+    buf_trim(&a->headers, KEEP_BYTES);
+    buf_trim(&a->scratch, KEEP_BYTES);
+    buf_trim(&a->sink, KEEP_BYTES);
 }
 
 void amqp_drain(struct amqp *a) {

@@ -43,10 +43,8 @@ static void let_go(struct channel *c) {
     if (w->kept_bytes > 0)
         buffered_remove(c->session, w->kept_bytes);
     w->kept_bytes = 0;
-    if (w->body.cap > BODY_KEPT)
-        buf_release(&w->body);
-    if (w->header.cap > BODY_KEPT)
-        buf_release(&w->header);
+    buf_trim(&w->body, BODY_KEPT);
+    buf_trim(&w->header, BODY_KEPT);
 }
 
 void publish_resume_later(struct channel *c) {

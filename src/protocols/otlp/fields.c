@@ -2,15 +2,7 @@
 
 #include "base/le.h"
 #include "base/number.h"
-#include "base/varint.h"
-
-enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
-
-struct wire_value {
-    unsigned type;
-    uint64_t number;
-    struct span bytes;
-};
+#include "base/protobuf_field.h"
 
 static bool fail(struct otlp_message m, struct otlp_field field) {
     if (*m.invalid == NULL)
@@ -20,34 +12,13 @@ static bool fail(struct otlp_message m, struct otlp_field field) {
 
 /* -- Protobuf -------------------------------------------------------------------------------- */
 
-static bool take_value(struct span *in, struct wire_value *v) {
-    switch (v->type) {
-    case WIRE_VARINT:
-        return take_varint(in, &v->number);
-    case WIRE_FIXED64:
-        if (!take_bytes(in, 8, &v->bytes))
-            return false;
-        v->number = le_get64(v->bytes.p);
-        return true;
-    case WIRE_BYTES:
-        return take_varint(in, &v->number) && take_bytes(in, v->number, &v->bytes);
-    case WIRE_FIXED32:
-        return take_bytes(in, 4, &v->bytes);
-    default:
-        return false;
-    }
-}
-
 /* Consumes the message up to and including the next occurrence of the field. */
-static bool take_field(struct otlp_message *m, struct otlp_field field, struct wire_value *ret) {
+static bool take_field(struct otlp_message *m, struct otlp_field field, struct wire_field *ret) {
     while (m->bytes.n > 0) {
-        uint64_t tag;
-        if (!take_varint(&m->bytes, &tag) || tag >> 3 == 0)
+        struct wire_field v;
+        if (!take_wire_field(&m->bytes, &v))
             return fail(*m, field);
-        struct wire_value v = {.type = tag & 7};
-        if (!take_value(&m->bytes, &v))
-            return fail(*m, field);
-        if (tag >> 3 == field.number) {
+        if (v.number == field.number) {
             *ret = v;
             return true;
         }
@@ -56,7 +27,7 @@ static bool take_field(struct otlp_message *m, struct otlp_field field, struct w
 }
 
 /* The last occurrence of a singular field is its value. */
-static bool find_field(struct otlp_message m, struct otlp_field field, struct wire_value *ret) {
+static bool find_field(struct otlp_message m, struct otlp_field field, struct wire_field *ret) {
     bool is_found = false;
     while (take_field(&m, field, ret))
         is_found = true;
@@ -64,7 +35,7 @@ static bool find_field(struct otlp_message m, struct otlp_field field, struct wi
 }
 
 static struct span find_bytes(struct otlp_message m, struct otlp_field field) {
-    struct wire_value v;
+    struct wire_field v;
     if (find_field(m, field, &v) && (v.type == WIRE_BYTES || fail(m, field)))
         return v.bytes;
     return span_of(NULL, 0);
@@ -106,7 +77,7 @@ struct otlp_list otlp_list_of(struct otlp_message m, struct otlp_field field) {
 
 bool otlp_list_next(struct otlp_list *list, struct otlp_message *ret_item) {
     struct otlp_message *m = &list->rest, item = {.invalid = m->invalid};
-    struct wire_value v;
+    struct wire_field v;
     if (*m->invalid != NULL)
         return false;
     if (m->json != NULL && list->index < json_count(m->json)) {
@@ -139,12 +110,12 @@ bool otlp_get_integer(struct otlp_message m, struct otlp_field field, int64_t *r
     const struct json *member = json_get(m.json, field.name);
     if (member != NULL && !json_is(member, JSON_NULL))
         return parse_integer(member, ret_value) || fail(m, field);
-    struct wire_value v;
+    struct wire_field v;
     if (!find_field(m, field, &v))
         return false;
     if (v.type != WIRE_VARINT && v.type != WIRE_FIXED64)
         return fail(m, field);
-    *ret_value = (int64_t)v.number;
+    *ret_value = (int64_t)(v.type == WIRE_VARINT ? v.varint : le_get64(v.bytes.p));
     return true;
 }
 

@@ -162,11 +162,6 @@ static void run(struct call *c, struct buf *body) {
     json_free(c->tree);
 }
 
-static void trim(struct buf *b) {
-    if (b->cap > KEEP_BYTES)
-        buf_release(b);
-}
-
 static struct span first_line(struct span text) {
     const uint8_t *end = text.n > 0 ? memchr(text.p, '\n', text.n) : NULL;
     return end != NULL ? span_of(text.p, (size_t)(end - text.p)) : text;
@@ -235,8 +230,8 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
         save_poll(caller, &c);
     else
         call_complete(&c, reply);
-    trim(&caller->sqs->form);
-    trim(&caller->sqs->texts);
+    buf_trim(&caller->sqs->form, KEEP_BYTES);
+    buf_trim(&caller->sqs->texts, KEEP_BYTES);
     return c.waits ? OUTCOME_LATER : OUTCOME_REPLY;
 }
 

@@ -2,6 +2,7 @@
 #include "service/diagnosis/cache.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
 #include "diagnosis/fingerprint/cause.h"
 #include "engine/comparison.h"
 #include "engine/letters.h"
@@ -209,7 +210,8 @@ void diagnosis_finish(const struct diagnosis *d, struct service *s, struct buf *
     if (stored != NULL && 2 * size < stored->size) {
         char time[TIME_TEXT_SIZE];
         time_format(stored->computed_at, time);
-        buf_add(reply, stored->report.p, stored->report.n - 1); /* reopens the object */
+        buf_add_span(reply, stored->report);
+        json_reopen(reply);
         buf_printf(reply, ",\"computed_at\":\"%s\"}", time);
         return;
     }

@@ -1,6 +1,7 @@
 #include "sources/sqs/message.h"
 
 #include "base/glob.h"
+#include "base/json_merge.h"
 #include "model/arn.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/value.h"
@@ -35,14 +36,8 @@ static bool read_attributes(const struct json *all, struct attributes *a) {
 
 /* Adds the group to the JSON headers, which may be empty. */
 static void add_group_header(struct buf *headers, struct span group) {
-    if (headers->n > 0)
-        headers->p[headers->n - 1] = ',';
-    else
-        buf_add_byte(headers, '{');
-    buf_add_str(headers, "\"" GROUP_HEADER "\":");
-    struct json_writer w;
-    json_writer_init(&w, headers);
-    json_put_string(&w, group);
+    json_reopen(headers);
+    json_add_string(span_str(GROUP_HEADER), group, headers);
     buf_add_byte(headers, '}');
 }
 

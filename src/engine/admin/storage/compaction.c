@@ -171,8 +171,7 @@ static bool compact(struct engine *e, uint64_t backlog, bool is_urgent) {
 }
 
 static bool clean_step(struct engine *e) {
-    if (e->message.cap > MESSAGE_KEPT)
-        buf_release(&e->message);
+    buf_trim(&e->message, MESSAGE_KEPT);
     if (log_is_behind(e->log, LOG_WRITER_COMPACTION))
         return false;
     const size_t paced = pace(e);
