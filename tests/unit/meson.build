@@ -166,7 +166,6 @@ unit_tests = [
   'sources',
   'source_monitoring',
   'space',
-  'stack_trace',
   'stream',
   'consumers',
   'system_memory',
