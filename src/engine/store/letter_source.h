@@ -4,8 +4,6 @@
 
 #include "engine/store/transition.h"
 
-#define SOURCE_FORMAT 3 /* the record format that can store a source */
-
 /* Name of the queue that owns the message, or will own it if it dies now. The death of one of several copies is
  * a new failure of its own queue. */
 struct span letter_owner(const struct engine *e, const struct slot *s);

@@ -8,8 +8,6 @@
 
 #include "engine/store/context.h"
 
-#define LIFECYCLE_FORMAT 5 /* stores `fan_out` and `job_outcome` */
-
 struct engine;
 
 enum trigger {

@@ -5,8 +5,6 @@
 #include "engine/inspect/causes/groups.h"
 #include "engine/store/transition.h"
 
-#define RECALL_FORMAT 4
-
 /* Its texts are in e->cause. */
 struct last_death {
     struct record_event failure; /* EVENT_NONE if none is left */
