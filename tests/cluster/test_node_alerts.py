@@ -1,7 +1,7 @@
 """The leader reports the problems of other nodes to the receivers of alerts-server."""
 import json
 
-from lib.alerting import bodies, receiver
+from lib.alerting import bodies, server_pager
 from lib.bad_disk import BadDisk
 from lib.client import Client
 from lib.observe import eventually
@@ -10,7 +10,7 @@ from lib.webhooks import Endpoint
 
 def test_a_missing_node_pages_once_across_a_failover(new_cluster):
     with Endpoint(202) as endpoint:
-        cluster = new_cluster("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint, "pagerduty")]))
+        cluster = new_cluster(*server_pager(endpoint, "pagerduty"))
         cluster.init()
         cluster.start()
         first = cluster.leader()
@@ -31,7 +31,7 @@ def test_a_missing_node_pages_once_across_a_failover(new_cluster):
 
 def test_the_leader_reports_damage_on_a_standby_and_its_different_receivers(new_cluster, tmp_path):
     with Endpoint(200) as endpoint:
-        cluster = new_cluster("--alerts-private", "--scrub-interval", "1", "--alerts-server", json.dumps([receiver(endpoint)]))
+        cluster = new_cluster("--alerts-private", "--scrub-interval", "1", *server_pager(endpoint))
         cluster.init()
         cluster.start()
         client, disk = Client(cluster.leader(), timeout=90), BadDisk(tmp_path)

@@ -37,8 +37,7 @@ class Drill:
         self.traffic = threading.Thread(target=self._send_traffic, daemon=True)
         self.ledger = stack.enter_context(Ledger())
         self.webhook = stack.enter_context(webhooks.Endpoint(200))
-        self.pager = stack.enter_context(webhooks.Endpoint(200))
-        self.page_alert = {"kind": "unhealthy", "url": self.pager.url}
+        self.chat = stack.enter_context(webhooks.Endpoint(200))
         self.adapter = adapter_class(self)
         self.skipped_seconds = 0
         self.clock = FalseClock(folder / "clock") if self.adapter.allows_false_clock else None
@@ -55,7 +54,7 @@ class Drill:
 
     def start_server(self, env):
         self.server = self.stack.enter_context(server.Server(self.folder / "data", "--alerts-private", *self.adapter.server_flags,
-                                                             "--alerts-default", json.dumps([self.page_alert]),
+                                                             "--chat", f"json:{self.chat.url}",
                                                              test_clock=False, amqp="127.0.0.1:0", env=env))
 
     # The application
@@ -150,8 +149,6 @@ class Drill:
     def configure(self, queue=None, **policy):
         if policy.get("protect"):
             policy |= self.adapter.protect_settings
-        if "alerts" in policy:
-            policy["alerts"] = [*policy["alerts"], self.page_alert]
         self.cli("queues", queue or self.adapter.queue, "--yes", *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
 
     def discard_all(self):
@@ -171,8 +168,8 @@ class Drill:
 
     def pages(self, are_recoveries=False):
         """The summaries that the alert `unhealthy` has sent, for any queue."""
-        alerts = [json.loads(request.body) for request in self.pager.received]
-        return [alert["summary"] for alert in alerts if (alert["state"] == "healthy") == are_recoveries]
+        alerts = [json.loads(request.body) for request in self.chat.received]
+        return [alert["summary"] for alert in alerts if alert["kind"] == "unhealthy" and (alert["state"] == "healthy") == are_recoveries]
 
     def get(self, path):
         """Waits poll the HTTP API, which is much cheaper than starting a command."""

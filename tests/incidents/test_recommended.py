@@ -22,7 +22,7 @@ class RecommendedDrill(Drill):
     attempts = ATTEMPTS
 
     def start_server(self, env):
-        self.chat, self.pager = self.pager, self.stack.enter_context(webhooks.Endpoint(200))
+        self.pager = self.stack.enter_context(webhooks.Endpoint(200))
         home = self.folder / "nixie"
         server.run("init", home, "--pager", f"json:{self.pager.url}", "--chat", f"json:{self.chat.url}").check_returncode()
         self.server = self.stack.enter_context(server.Server(home / "data", "--config", home / "nixie.conf", test_clock=False,
@@ -40,14 +40,8 @@ class RecommendedDrill(Drill):
         if policy:
             super().configure(queue, **policy)
 
-    def _chat(self):
-        return [json.loads(request.body) for request in self.chat.received]
-
     def alerts(self):
-        return [alert for alert in self._chat() if alert["kind"] != "unhealthy"]
-
-    def pages(self, are_recoveries=False):
-        return [a["summary"] for a in self._chat() if a["kind"] == "unhealthy" and (a["state"] == "healthy") == are_recoveries]
+        return [alert for request in self.chat.received if (alert := json.loads(request.body))["kind"] != "unhealthy"]
 
     def objective_pages(self):
         return [alert["summary"] for request in self.pager.received if (alert := json.loads(request.body))["state"] != "healthy"]

@@ -91,5 +91,6 @@ def raise_document(client, endpoint, form, document):
     return endpoint.take().body
 
 
-def default(*alerts):
-    return "--alerts-default", json.dumps(alerts)
+def chat(endpoint, form="json", **more):
+    """The flags of a chat, which gets the kinds unhealthy, new_group and regressed_group of every queue."""
+    return "--chat", json.dumps(alert(endpoint, form, "unhealthy", **more))

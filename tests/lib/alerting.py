@@ -16,6 +16,17 @@ def receiver(endpoint: Endpoint, form: str = "json", **members: object) -> dict[
     return {"format": form, "url": endpoint.url, **({"routing_key": ROUTING_KEY} if form == "pagerduty" else {}), **members}
 
 
+def default_objectives(**objectives: object) -> list[str]:
+    """The flags of a server that has only these default objectives."""
+    values = {"finish_seconds": "off", "dead_share": "off", "triage_seconds": "off", **objectives}
+    return [f"--default.objectives.{name}={value}" for name, value in values.items()]
+
+
+def server_pager(endpoint: Endpoint, form: str = "json", **members: object) -> list[str]:
+    """The flags of a pager that gets only the server's problems, because no queue inherits an objective."""
+    return ["--pager", json.dumps(receiver(endpoint, form, **members)), *default_objectives()]
+
+
 def bodies(endpoint: Endpoint) -> list[Any]:
     return [json.loads(request.body) for request in endpoint.received]
 

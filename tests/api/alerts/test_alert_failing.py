@@ -6,7 +6,7 @@ import json
 import pytest
 
 from lib.access import SERVER_TOKEN, grant
-from lib.alert_delivery import (DESK, MARKUP, actions, advance, alert, default, delivered, endpoint, fail, raise_document, raised, restart,  # noqa: F401
+from lib.alert_delivery import (DESK, MARKUP, actions, advance, alert, delivered, endpoint, fail, raise_document, raised, restart,  # noqa: F401
                                 serve, take, texts)  # noqa: F401
 from lib.events import read_events
 from lib.jobs import Jobs
@@ -57,11 +57,10 @@ def incidents(client, action):
 # -- when it fires ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("is_default", [False, True])
-def test_a_bug_is_reported_before_its_first_death(serve, endpoint, is_default):
+def test_a_bug_is_reported_before_its_first_death(serve, endpoint):
     alerts = [alert(endpoint, "json", kind) for kind in ("failing", "new_group", "dead_letter")]
-    client = serve(*(default(*alerts) if is_default else ()))
-    queue = retried(client, alerts=None if is_default else alerts)
+    client = serve()
+    queue = retried(client, alerts=alerts)
     send(queue, "RateError", 2)
     keep_failing(client, 1, queue)
     body = take(endpoint)
@@ -153,8 +152,8 @@ def test_an_outage_of_many_tasks_does_not_hide_a_bug(serve, endpoint):
 
 @pytest.mark.parametrize("shares, count", [(False, 2), (True, 1)])
 def test_queues_share_an_incident_on_request(serve, endpoint, shares, count):
-    client = serve(*default(alert(endpoint, "pagerduty", "failing", share_incidents=shares)))
-    queues = [retried(client, name) for name in ("pay", "ship")]
+    client = serve()
+    queues = [retried(client, name, alerts=[alert(endpoint, "pagerduty", "failing", share_incidents=shares)]) for name in ("pay", "ship")]
     for queue in queues:
         send(queue, "Refused")
     keep_failing(client, 0, *queues)
@@ -162,8 +161,8 @@ def test_queues_share_an_incident_on_request(serve, endpoint, shares, count):
 
 
 def test_an_outage_is_one_chat_message(serve, endpoint):
-    client = serve(*default(alert(endpoint, "slack", "failing")))
-    queues = [retried(client, name) for name in ("pay", "ship")]
+    client = serve()
+    queues = [retried(client, name, alerts=[alert(endpoint, "slack", "failing")]) for name in ("pay", "ship")]
     for queue in queues:
         send(queue, "Refused", 2)
     keep_failing(client, 0, *queues)
@@ -193,8 +192,8 @@ def test_a_restart_neither_resolves_nor_repeats_an_incident(serve, endpoint, att
 
 
 def test_new_causes_share_the_incident_of_their_error(serve, endpoint):
-    client = serve(*default(alert(endpoint, "pagerduty", "new_group", share_incidents=True)))
-    pay, ship = (retried(client, name, max_retries=1) for name in ("pay", "ship"))
+    client, alerts = serve(), [alert(endpoint, "pagerduty", "new_group", share_incidents=True)]
+    pay, ship = (retried(client, name, max_retries=1, alerts=alerts) for name in ("pay", "ship"))
     rounds = [[(pay, "Refused", "reserve"), (ship, "Refused", "reserve"), (ship, "Refused", "refund")], [(pay, "Refused", "refund")],
               [(pay, "Refused", "capture"), (pay, "Bug", "mail")], [(ship, "Bug", "mail"), (ship, "Refused", "capture")]]
     for n, failures in enumerate(rounds):

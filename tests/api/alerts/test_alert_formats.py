@@ -6,12 +6,11 @@ import re
 import pytest
 
 from lib.access import SERVER_TOKEN, grant
-from lib.alert_delivery import (DESK, KEY, MARKUP, actions, advance, alert, delivered, endpoint, fail, objects, raise_document, raised,  # noqa: F401
-                                restart, serve, take, texts)  # noqa: F401
+from lib.alert_delivery import (DESK, KEY, MARKUP, actions, advance, alert, chat, delivered, endpoint, fail, objects, raise_document,  # noqa: F401
+                                raised, restart, serve, take, texts)  # noqa: F401
 from lib.client import Client, at
 from lib.observe import eventually
 from lib.server import run
-from lib.webhooks import reload
 
 
 # -- formats ----------------------------------------------------------------------------------------------------------------
@@ -221,44 +220,31 @@ def test_removing_the_alert_or_the_queue_resolves_the_incident(serve, endpoint, 
 # -- the default, and snoozes -----------------------------------------------------------------------------------------------
 
 
-def test_the_default_covers_queues_without_their_own_alerts(serve, endpoint, tmp_path):
+def test_the_chat_covers_all_queues_that_are_not_exempt(serve, endpoint, tmp_path):
     config = tmp_path / "nixie.conf"
-    config.write_text(f"alerts-default = {json.dumps([alert(endpoint, 'json', 'new_group'), alert(endpoint, 'json', 'rate', per_minute=2)])}\n")
+    config.write_text(f"chat = json:{endpoint.url}/private-path\n")
     client = serve("--config", str(config))
     client.queue("silent").put(alerts=[])
-    client.queue("own").put(alerts=[alert(endpoint, "json", "breaker_opened")])
+    client.queue("own").put(alerts=[alert(endpoint, "json", "new_group")])
     client.queue("dlq").put()
     client.queue("covered").put(dead_target={"queue": "dlq"})
     for name in ("silent", "own", "covered", "covered"):
         fail(client.queue(name))
     advance(client, 1)
-    assert sorted((m["headers"]["queue"], m["headers"]["kind"]) for m in raised(client)) == [("covered", "new_group"), ("covered", "rate")]
-    assert {take(endpoint)["queue"], take(endpoint)["queue"]} == {"covered"}
+    assert sorted((m["headers"]["queue"], m["headers"]["kind"]) for m in raised(client)) == [("covered", "new_group"), ("own", "new_group")]
+    assert {take(endpoint)["queue"], take(endpoint)["queue"]} == {"covered", "own"}
 
     views = {name: client.get(f"/queues/{name}").body for name in ("silent", "own", "covered", "nixie.alerts")}
-    assert [name for name, body in views.items() if b"default_alerts" in body] == ["covered"]
+    assert [name for name, body in views.items() if b"default_alerts" in body] == ["own", "covered"]
     assert b"private-path" not in views["covered"] + client.get("/config").body + json.dumps(raised(client)).encode()
     assert "covered" not in [f["queue"] for f in client.get("/doctor").json["findings"] if f["code"] == "D11"]
-
-    reload(client.server, config, f"alerts-default = {json.dumps([alert(endpoint, 'slack')])}\n")
-    advance(client, 2)
-    assert take(endpoint)["text"].startswith("covered: dead letters: 2") and len(raised(client)) == 3
-
-
-@pytest.mark.parametrize("value, reason", [
-    ("nonsense", "must be an array"), ('[{"kind": "rate"}]', r"alerts\[0\]\.url is required"),
-    ('[{"kind": "rate", "url": "URL/private-path"}]', "must not be a private address")])
-def test_an_invalid_default_is_refused_without_being_shown(endpoint, value, reason):
-    done = run("serve", "--check", "--alerts-default", value.replace("URL", endpoint.url))
-    assert done.returncode == 2 and re.search(reason, done.stderr) and "private-path" not in done.stderr
 
 
 @pytest.mark.parametrize("is_default", [False, True])
 def test_a_snooze_survives_a_restart(serve, endpoint, is_default):
-    alerts = [alert(endpoint, "slack")]
-    client = serve(*(["--alerts-default", json.dumps(alerts)] if is_default else []))
+    client = serve(*chat(endpoint, "slack") if is_default else ())
     q = client.queue("orders")
-    q.put(alerts=None if is_default else alerts)
+    q.put(alerts=None if is_default else [alert(endpoint, "slack")])
     assert client.post(q.path + "/alerts/snooze", {"seconds": 100}).status == 200
     fail(q)
     restart(client, 99)

@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies
 from lib.observe import eventually
 from lib.webhooks import Endpoint
 
@@ -14,8 +14,8 @@ def endpoint():
         yield mock
 
 
-def serve(start, *alerts):
-    return Timeline(start("--alerts-private", "--alerts-default", json.dumps(alerts)))
+def serve(start, endpoint, form="json", setting="--chat"):
+    return Timeline(start(setting, f"{form}:{endpoint.url}"))
 
 
 def stall(line):
@@ -51,7 +51,7 @@ def retry_after_an_hour(line):
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("form", ["json", "slack", "teams"])
 def test_a_recovery_waits_for_the_retry_of_its_alert(start, endpoint, form, restarts):
-    line = serve(start, receiver(endpoint, form, kind="unhealthy"))
+    line = serve(start, endpoint, form)
     retry_after_an_hour(line)
     endpoint.status = 500
     stall(line)
@@ -67,7 +67,7 @@ def test_a_recovery_waits_for_the_retry_of_its_alert(start, endpoint, form, rest
 
 
 def test_a_restart_keeps_an_undelivered_recovery_under_the_default(start, endpoint):
-    line = serve(start, receiver(endpoint, kind="unhealthy"))
+    line = serve(start, endpoint)
     retry_after_an_hour(line)
     stall(line)
     line.await_delivery()
@@ -82,7 +82,7 @@ def test_a_restart_keeps_an_undelivered_recovery_under_the_default(start, endpoi
 
 
 def test_a_delayed_recovery_neither_delays_nor_follows_the_next_alert(start, endpoint):
-    line = serve(start, receiver(endpoint, kind="unhealthy"))
+    line = serve(start, endpoint)
     retry_after_an_hour(line)
     stall(line)
     line.await_delivery()
@@ -97,7 +97,7 @@ def test_a_delayed_recovery_neither_delays_nor_follows_the_next_alert(start, end
 
 
 def test_a_dead_alert_neither_blocks_nor_follows_its_recovery(start, endpoint):
-    line = serve(start, receiver(endpoint, kind="unhealthy"))
+    line = serve(start, endpoint)
     line.client.queue("nixie.alerts").put(max_retries=1)
     endpoint.status = 500
     stall(line)
@@ -111,7 +111,7 @@ def test_a_dead_alert_neither_blocks_nor_follows_its_recovery(start, endpoint):
 
 @pytest.mark.parametrize("form", ["slack", "teams"])
 def test_a_chat_gets_one_message_for_queues_that_fail_or_recover_together(start, endpoint, form):
-    line = serve(start, receiver(endpoint, form, kind="unhealthy"))
+    line = serve(start, endpoint, form)
     queues = [line.client.queue(name) for name in "abc"]
     for queue in queues:
         queue.enqueue()
@@ -126,7 +126,7 @@ def test_a_chat_gets_one_message_for_queues_that_fail_or_recover_together(start,
 
 
 def test_a_wave_spans_several_checks_and_delays_no_other_alert(start, endpoint):
-    line = serve(start, *(receiver(endpoint, "slack", kind=kind) for kind in ("unhealthy", "new_group")))
+    line = serve(start, endpoint, "slack")
     line.client.queue("nixie.alerts").put()
     line.client.queue("nixie.alerts").pause()
     for name in "ab":
@@ -142,7 +142,7 @@ def test_a_wave_spans_several_checks_and_delays_no_other_alert(start, endpoint):
 
 @pytest.mark.parametrize("form", ["slack", "teams"])
 def test_a_chat_gets_one_message_for_incidents_that_open_or_end_together(start, endpoint, form):
-    line = serve(start, receiver(endpoint, form, kind="objective"))
+    line = serve(start, endpoint, form, setting="--pager")
     queues = [line.client.queue(name) for name in "ab"]
     for queue in queues:
         queue.put(objectives={"finish_seconds": 60})
@@ -159,7 +159,7 @@ def test_a_chat_gets_one_message_for_incidents_that_open_or_end_together(start, 
 
 
 def test_the_recovery_of_an_incident_waits_for_its_page_but_not_for_another_incident(start, endpoint):
-    line = serve(start, receiver(endpoint, kind="objective"))
+    line = serve(start, endpoint, setting="--pager")
     queue = line.client.queue("orders")
     queue.put(objectives={"finish_seconds": 900, "dead_share": 0})
     queue.dead()

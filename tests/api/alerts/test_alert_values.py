@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from lib.alert_delivery import advance, alert, default, endpoint, serve, take, texts  # noqa: F401
+from lib.alert_delivery import advance, alert, chat, endpoint, serve, take, texts  # noqa: F401
 from lib.crew import Crew
 from lib.guards import World
 from lib.triggers import SHAPES, bug, word, work
@@ -75,7 +75,7 @@ def test_the_keys_of_a_map_are_data_and_the_members_of_a_record_are_not(serve, e
 
 
 def test_a_digest_follows_the_alert_of_each_queue(serve, endpoint):
-    client = serve(*default(alert(endpoint, "slack", "new_group")))
+    client = serve(*chat(endpoint, "slack"))
     client.queue("a").put(alerts=[alert(endpoint, "slack", "new_group", values=True)])
     for name, value in ("a", "JPY"), ("b", "asthma"):
         work(client.queue(name), mixed(lambda _: {"field": "EUR"}, lambda _, value=value: {"field": value}, bug(f"broken {name}")))

@@ -1,7 +1,7 @@
 """The alert `waiting`: absent and slow workers, and the backlogs that are no fault."""
 import pytest
 
-from lib.alert_delivery import actions, advance, alert, default, delivered, endpoint, fail, raised, restart, serve, take  # noqa: F401
+from lib.alert_delivery import actions, advance, alert, delivered, endpoint, fail, raised, restart, serve, take  # noqa: F401
 from lib.client import at
 
 
@@ -20,11 +20,10 @@ def work(client, queue, start, end, count):
             queue.succeed(m)
 
 
-@pytest.mark.parametrize("is_default", [False, True])
-def test_absent_workers(serve, endpoint, is_default):
-    client = serve(*(default(waiting(endpoint)) if is_default else ()))
+def test_absent_workers(serve, endpoint):
+    client = serve()
     queue = client.queue("orders")
-    queue.put(alerts=None if is_default else [waiting(endpoint)])
+    queue.put(alerts=[waiting(endpoint)])
     fail(queue)
     advance(client, 1)
     queue.enqueue()
@@ -39,8 +38,9 @@ def test_absent_workers(serve, endpoint, is_default):
 
 @pytest.mark.parametrize("count, is_reported", [(1, True), (5, False)], ids=["slow worker", "batch"])
 def test_a_backlog_is_reported_unless_it_clears_in_time(serve, endpoint, count, is_reported):
-    client = serve(*default(waiting(endpoint)))
+    client = serve()
     queue = client.queue("orders")
+    queue.put(alerts=[waiting(endpoint)])
     advance(client, 1)
     queue.batch([{"payload": "x"}] * 100)
     work(client, queue, 25, 300, count)
@@ -59,9 +59,10 @@ def test_expiry_is_no_progress(serve, endpoint):
 
 
 def test_queues_that_need_no_workers_are_silent(serve, endpoint):
-    client = serve(*default(waiting(endpoint)))
-    for name, policy in {"dlq": {}, "delay": {"role": "delay"}, "paused": {}, "source": {"dead_target": {"queue": "dlq"}}}.items():
-        client.queue(name).put(**policy)
+    client = serve()
+    policies = {"dlq": {}, "delay": {"role": "delay"}, "paused": {}, "source": {"dead_target": {"queue": "dlq"}}, "control": {}}
+    for name, policy in policies.items():
+        client.queue(name).put(**policy, alerts=[waiting(endpoint)])
     client.queue("paused").pause()
     advance(client, 1)
     fail(client.queue("source"))

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from lib.alert_delivery import actions, advance, alert, default, delivered, endpoint, fail, raised, restart, serve, take, texts  # noqa: F401
+from lib.alert_delivery import actions, advance, alert, chat, delivered, endpoint, fail, raised, restart, serve, take, texts  # noqa: F401
 from lib.client import Client, at
 from lib.hung_disk import HungDisk
 from lib.observe import eventually
@@ -15,14 +15,15 @@ from lib.raw import Raw, request
 
 
 def announced(client):
-    return [[cause["error_class"] for cause in json.loads(m["payload"])["causes"]] for m in raised(client)]
+    return [[cause["error_class"] for cause in json.loads(m["payload"])["causes"]] for m in raised(client)
+            if m["headers"]["kind"] != "unhealthy"]
 
 
 @pytest.mark.parametrize("is_default", [False, True])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_each_cause_is_announced_once_within_a_minute(serve, endpoint, is_default, restarts):
     rule = alert(endpoint, "json", "new_group")
-    client = serve(*default(rule) if is_default else ())
+    client = serve(*chat(endpoint) if is_default else ())
     queue = client.queue("orders")
     queue.put(alerts=None if is_default else [rule])
     wait = restart if restarts else advance
@@ -34,11 +35,11 @@ def test_each_cause_is_announced_once_within_a_minute(serve, endpoint, is_defaul
     wait(client, 45)
     assert announced(client) == [["First"], ["Third", "Second"]]
     wait(client, 200)
-    assert len(raised(client)) == 2
+    assert len(announced(client)) == 2
 
 
 def test_a_cancelled_message_is_no_new_cause(serve, endpoint):
-    client = serve(*default(alert(endpoint, "json", "new_group")))
+    client = serve(*chat(endpoint))
     queue = client.queue("orders")
     assert client.call("DELETE", f"{queue.path}/messages/{queue.enqueue('x', delay_seconds=3600)['id']}").status == 200
     advance(client, 120)
@@ -48,7 +49,7 @@ def test_a_cancelled_message_is_no_new_cause(serve, endpoint):
 
 
 def test_a_kill_directly_after_the_first_failure_of_a_queue(start, endpoint):
-    client = Client(start("--alerts-private", *default(alert(endpoint, "json", "new_group")), test_clock=False))
+    client = Client(start(*chat(endpoint), test_clock=False))
     fail(client.queue("orders"))
     client.server.restart(kill=True)
     assert take(endpoint)["queue"] == "orders"
@@ -56,7 +57,7 @@ def test_a_kill_directly_after_the_first_failure_of_a_queue(start, endpoint):
 
 def test_a_kill_after_a_commit_in_the_middle_of_a_loop_iteration(start, endpoint, tmp_path):
     disk = HungDisk(tmp_path)
-    server = start("--alerts-private", *default(alert(endpoint, "json", "new_group")), env=disk.env)
+    server = start(*chat(endpoint), env=disk.env)
     client = Client(server)
     advance(client, 0)
     queue = client.queue("orders")
@@ -97,7 +98,7 @@ def test_a_cause_after_the_clock_was_set_back(serve, endpoint):
 
 @pytest.mark.parametrize("form, element", [("slack", "plain_text"), ("teams", "TextRun")])
 def test_an_outage_is_one_chat_message(serve, endpoint, form, element):
-    client = serve(*default(alert(endpoint, form, "new_group")))
+    client = serve(*chat(endpoint, form))
     for i in range(150):
         fail(client.queue(f"q{i}"), "refused", "Database")
     fail(client.queue("other"))
@@ -112,7 +113,7 @@ def test_an_outage_is_one_chat_message(serve, endpoint, form, element):
 
 
 def test_a_combined_entry_names_only_a_shared_culprit(serve, endpoint):
-    client = serve(*default(alert(endpoint, "slack", "new_group")))
+    client = serve(*chat(endpoint, "slack"))
     for name in ("orders", "emails"):
         queue = client.queue(name)
         for trace in (f"TypeError: no\n    at own_{name} (/a.js:1:1)", "RangeError: no\n    at shared (/a.js:1:1)"):
@@ -124,7 +125,7 @@ def test_a_combined_entry_names_only_a_shared_culprit(serve, endpoint):
 
 
 def test_a_combined_message_is_retried_as_one(serve, endpoint):
-    client = serve(*default(alert(endpoint, "slack", "new_group")))
+    client = serve(*chat(endpoint, "slack"))
     endpoint.status = 500
     for i in range(20):
         fail(client.queue(f"q{i}"))
@@ -139,8 +140,9 @@ def test_a_combined_message_is_retried_as_one(serve, endpoint):
 
 
 def test_each_queue_has_its_own_incident_by_default(serve, endpoint):
-    client = serve(*default(alert(endpoint, "pagerduty", "dead_letter")))
+    client = serve()
     for name in "ab":
+        client.queue(name).put(alerts=[alert(endpoint, "pagerduty", "dead_letter")])
         fail(client.queue(name))
     advance(client, 20)
     assert take(endpoint)["dedup_key"] != take(endpoint)["dedup_key"]
@@ -148,8 +150,10 @@ def test_each_queue_has_its_own_incident_by_default(serve, endpoint):
 
 @pytest.mark.parametrize("kind", ["new_group", "dead_letter"])
 def test_an_outage_is_one_incident_until_the_last_queue_recovers(serve, endpoint, kind):
-    client = serve(*default(alert(endpoint, "pagerduty", kind, share_incidents=True)))
+    client = serve()
     queues = [client.queue(f"q{i}") for i in range(10)]
+    for queue in *queues, client.queue("other"):
+        queue.put(alerts=[alert(endpoint, "pagerduty", kind, share_incidents=True)])
     letters = []
     for i, queue in enumerate(queues):
         letters.append(fail(queue, f"no connection for order {i}", "Database"))

@@ -1,13 +1,12 @@
 """The server problems `certificate` and `certificate_names`. tests/cluster/test_standbys.py covers a standby's certificate."""
 import itertools
-import json
 import signal
 import ssl
 
 import pytest
 
 from lib import certificates
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, server_pager
 from lib.observe import eventually, findings, metric, reload
 from lib.server import run
 from lib.webhooks import Endpoint
@@ -25,7 +24,7 @@ class Site:
 
     def serve(self, certificate):
         self.config.write_text(certificate.settings)
-        server = self.start("--config", self.config, "--alerts-private", "--alerts-server", json.dumps([receiver(self.endpoint, "json")]))
+        server = self.start("--config", self.config, *server_pager(self.endpoint, "json"))
         self.line = Timeline(server, tls=ssl._create_unverified_context())
 
     def load(self, certificate):

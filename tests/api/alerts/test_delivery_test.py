@@ -71,13 +71,9 @@ def test_each_receiver_gets_a_page_and_its_recovery(line, pager, chat):
     assert sorted(int(request.headers["Nixie-Message"]) for request in pager.received + chat.received) == [m["id"] for m in line.alerts()]
 
 
-def test_the_receivers_of_the_older_settings_are_tested_once_each(start, pager, chat):
-    default = [receiver(chat, "slack", kind=kind) for kind in ("new_group", "unhealthy")]
-    line = Timeline(start("--alerts-private", "--alerts-default", json.dumps(default),
-                          "--alerts-server", json.dumps([receiver(chat, "slack"), receiver(pager, "teams")])))
-    done = command(line)
-    assert (done.returncode, list(results(done))) == (0, ["alerts-default[0]", "alerts-server[1]"])
-    assert len(chat.received) == len(pager.received) == 2
+def test_one_receiver_in_both_roles_is_tested_once(start, chat):
+    done = command(Timeline(start("--pager", f"slack:{chat.url}", "--chat", f"slack:{chat.url}")))
+    assert (done.returncode, list(results(done)), len(chat.received)) == (0, ["pager"], 2)
 
 
 @pytest.mark.parametrize("status", [400, 429, 503])
@@ -96,11 +92,6 @@ def test_an_unreachable_receiver_fails(start):
         pass
     done = command(Timeline(start("--chat", f"slack:{closed.url}")))
     assert done.returncode == 1 and "chat: the page failed: Connect" in done.stderr and closed.url not in done.stdout + done.stderr
-
-
-def test_the_address_rules_apply(start, chat):
-    done = command(Timeline(start("--alerts-server", json.dumps([{"url": chat.url.replace("127.0.0.1", "localhost")}]))))
-    assert done.returncode == 1 and "AddressRefused" in done.stderr and chat.received == []
 
 
 def test_a_private_receiver_is_reached_through_the_proxy(start, chat):

@@ -180,29 +180,6 @@ def test_a_reload_keeps_an_incident_or_resolves_it_at_the_former_pager(serve, co
     assert [action for action, _ in events(other)] == ["trigger"]
 
 
-@pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("kind", ["objective", "unhealthy"])
-def test_a_move_from_the_older_settings_orphans_no_incident(serve, config, pager, kind, restarts):
-    line = serve(*SMALL_DISK, text=f"alerts-private = true\nalerts-default = [{pagerduty(pager, kind=kind)}]\n"
-                                   f"alerts-server = [{pagerduty(pager)}]\n")
-    put(line, "orders")
-    kill_messages(line, "orders")
-    fill_disk(line)
-    (_, queue_key), _ = before = events(pager)
-    if restarts:
-        config.write_text(f"pager = {pagerduty(pager)}\n")
-        line.restart()
-    else:
-        reload(line.server, config, f"pager = {pagerduty(pager)}\n")
-    line.wait(1, 1)
-    line.await_delivery()
-    after = events(pager)[len(before):]
-    if kind == "objective":
-        assert after == []
-    else:
-        assert sorted(action for action, _ in after) == ["resolve", "trigger"] and ("resolve", queue_key) in after
-
-
 @pytest.mark.parametrize("source", ["backup", "directory"])
 def test_a_restored_server_pages_once_more_for_an_incident_that_was_resolved_after_its_backup(serve, start, config, pager, tmp_path,
                                                                                               source):
@@ -241,21 +218,6 @@ def test_the_command_shows_the_receivers_of_a_queue(serve):
     assert {"server receiver pager: objective", "server receiver chat: " + ", ".join(CHAT_KINDS)} <= set(rows)
 
 
-def test_a_change_that_drops_the_older_default_says_so(serve, pager, tmp_path):
-    own = [{"kind": "rate", "url": pager.url}]
-    line = serve(text=f"alerts-private = true\nalerts-default = [{pagerduty(pager, kind='objective')}]\n")
-    assert put(line, "orders").json["server_receivers"] == [{"setting": "alerts-default", "kinds": ["objective"]}]
-
-    def warnings(*args):
-        done = run(*args, env=server_env(line.server))
-        assert done.returncode == 0, done.stderr
-        return [row for row in done.stderr.splitlines() if row.startswith("nixie:") and "default alerts" in row]
-    assert [len(warnings("queues", "orders", "--set", setting))
-            for setting in ("owner=shop", "alerts=" + json.dumps(own), "owner=sales", "alerts=null", "alerts=[]")] == [0, 1, 0, 0, 0]
-    (tmp_path / "policies.json").write_text(json.dumps({"queues": {"mail": {"alerts": own}}}))
-    assert len(warnings("apply", "--yes", tmp_path / "policies.json")) == 1
-
-
 @pytest.mark.parametrize("text", [f"pagerduty:{ROUTING_KEY}", "slack:https://chat.invalid/a", "teams:https://chat.invalid/a",
                                   "json:http://127.0.0.1:1/a", '{"url": "https://chat.invalid/a", "secret": "s", "values": true}'])
 def test_every_format_is_accepted(text):
@@ -269,20 +231,7 @@ def test_every_format_is_accepted(text):
     ("chat", "slack:SECRET", "url must be a URL"),
     ("chat", '{"url": "https://chat.invalid/SECRET", "kind": "rate"}', "kind must be unhealthy"),
     ("chat", '{"url": "https://chat.invalid/SECRET",}', "invalid JSON at line 1, column 39"),
-    ("alerts-server", '[{"url": "https://chat.invalid/SECRET"},]', "invalid JSON at line 1, column 41"),
-    ("alerts-default", '[{"url": "https://chat.invalid/SECRET"},]', "invalid JSON at line 1, column 41"),
 ])
 def test_an_invalid_receiver_is_refused_without_its_secret(setting, text, error):
     done = check(f"--{setting}", text)
     assert done.returncode != 0 and f"--{setting}: {error}" in done.stderr and "SECRET" not in done.stderr
-
-
-@pytest.mark.parametrize("new", ["pager", "chat"])
-@pytest.mark.parametrize("old", ["alerts-default", "alerts-server"])
-def test_an_old_and_a_new_setting_are_refused_together(old, new):
-    alerts = [{"kind": "unhealthy", "format": "teams", "url": "http://127.0.0.1:1/SECRET"},
-              {"kind": "unhealthy", "format": "pagerduty", "url": "http://127.0.0.1:1/", "routing_key": ROUTING_KEY}]
-    done = check(f"--{old}", json.dumps(alerts), f"--{new}", "json:http://127.0.0.1:1/SECRET")
-    assert done.returncode != 0 and f"{old} cannot be combined with {new}" in done.stderr
-    assert '"pager = pagerduty:KEY" and "chat = teams:URL"' in done.stderr
-    assert "SECRET" not in done.stderr and ROUTING_KEY not in done.stderr

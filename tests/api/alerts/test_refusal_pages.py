@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, server_pager
 from lib.client import Client
 from lib.false_clock import FalseClock
 from lib.observe import eventually, findings
@@ -23,10 +23,6 @@ JSON = {"Content-Type": "application/json"}
 def endpoint() -> Iterator[Endpoint]:
     with Endpoint(200) as mock:
         yield mock
-
-
-def flags(endpoint: Endpoint) -> tuple[str, ...]:
-    return "--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])
 
 
 def pages(line: Timeline, endpoint: Endpoint) -> list[tuple[str, str | None, str]]:
@@ -52,7 +48,7 @@ def check_pages_after_five_minutes(line: Timeline, endpoint: Endpoint, refuse: C
                          ids=["http", "amqp", "servicebus"])
 def test_refused_connections_name_the_client_that_holds_most(start: Start, endpoint: Endpoint, greeting: bytes) -> None:
     is_http = greeting.startswith(b"GET")
-    line = Timeline(start(*flags(endpoint), "--connections-max", "4", amqp="127.0.0.1:0"))
+    line = Timeline(start(*server_pager(endpoint), "--connections-max", "4", amqp="127.0.0.1:0"))
     address = "127.0.0.1", line.server.port if is_http else line.server.amqp_port
 
     def connect(host: str) -> tuple[socket.socket, bool]:
@@ -77,7 +73,7 @@ def test_refused_connections_name_the_client_that_holds_most(start: Start, endpo
 
 @pytest.mark.parametrize("size", [2000, 200000], ids=["payload", "body"])
 def test_messages_that_are_too_large(start: Start, endpoint: Endpoint, size: int) -> None:
-    line = Timeline(start(*flags(endpoint), "--payload-max", "1K", "--body-max", "100K"))
+    line = Timeline(start(*server_pager(endpoint), "--payload-max", "1K", "--body-max", "100K"))
 
     def refuse() -> None:
         body = json.dumps({"payload": "x" * size}).encode()
@@ -86,7 +82,7 @@ def test_messages_that_are_too_large(start: Start, endpoint: Endpoint, size: int
 
 
 def test_a_limit_of_the_engine(start: Start, endpoint: Endpoint) -> None:
-    line = Timeline(start(*flags(endpoint)))
+    line = Timeline(start(*server_pager(endpoint)))
 
     def redrive(name: str) -> int:
         for _ in range(2):
@@ -100,7 +96,7 @@ def test_a_limit_of_the_engine(start: Start, endpoint: Endpoint) -> None:
 
 
 def test_requests_in_flight(start: Start, endpoint: Endpoint) -> None:
-    line = Timeline(start(*flags(endpoint), "--inflight-max", "1"))
+    line = Timeline(start(*server_pager(endpoint), "--inflight-max", "1"))
     line.client.queue("idle").put()
     body = b'{"wait_seconds": 20}'
     request = b"POST /queues/idle/claim HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 20\r\n\r\n" + body
@@ -124,7 +120,7 @@ def send_oversized(line: Timeline, *pauses: int) -> None:
 @pytest.mark.parametrize("pauses", [(0, 1, 400, 601, 601, 601), (0, 240, 240, 240), (0, 15, 30, 60, 120, 240)],
                          ids=["peaks", "occasional", "backoff"])
 def test_separate_oversized_messages_do_not_page(start: Start, endpoint: Endpoint, pauses: tuple[int, ...]) -> None:
-    line = Timeline(start(*flags(endpoint), "--payload-max", "1K"))
+    line = Timeline(start(*server_pager(endpoint), "--payload-max", "1K"))
     send_oversized(line, *pauses)
     line.wait(0, 300)
     assert pages(line, endpoint) == []
@@ -132,7 +128,7 @@ def test_separate_oversized_messages_do_not_page(start: Start, endpoint: Endpoin
 
 @pytest.mark.parametrize("continues", [False, True])
 def test_a_restart_is_no_recovery_from_refusals(start: Start, endpoint: Endpoint, continues: bool) -> None:
-    line = Timeline(start(*flags(endpoint), "--payload-max", "1K"))
+    line = Timeline(start(*server_pager(endpoint), "--payload-max", "1K"))
     send_oversized(line, *[60] * 6)
     assert pages(line, endpoint) == [("limit", "payload-max", "failing")]
     line.restart()
@@ -146,7 +142,7 @@ def test_a_restart_is_no_recovery_from_refusals(start: Start, endpoint: Endpoint
 def test_a_refused_reload_is_a_problem_until_the_file_is_valid(start: Start, endpoint: Endpoint, tmp_path: Path, is_reloaded: bool) -> None:
     config = tmp_path / "conf"
     config.touch()
-    line = Timeline(start(*flags(endpoint), "--config", config))
+    line = Timeline(start(*server_pager(endpoint), "--config", config))
     config.write_text("\nhunter2\n")
     line.server.process.send_signal(signal.SIGHUP)
     eventually(lambda: findings(line.client).get("D184") == "warn")
@@ -180,7 +176,7 @@ def store_harmless_data(client: Client) -> None:
 def test_a_jump_that_expires_data_pages_within_a_short_grace_period(start: Start, endpoint: Endpoint, tmp_path: Path, expiring: str,
                                                                     is_downtime: bool) -> None:
     clock = FalseClock(tmp_path / "clock")
-    server = start(*flags(endpoint), "--clock-grace", "240", test_clock=False, env=clock.env)
+    server = start(*server_pager(endpoint), "--clock-grace", "240", test_clock=False, env=clock.env)
     queue = Client(server).queue("orders")
     queue.put(retention={"dead_seconds": 3600})
     queue.dead() if expiring == "letter" else queue.enqueue(ttl_seconds=3600)
@@ -200,7 +196,7 @@ def test_a_jump_that_expires_nothing_does_not_page(start: Start, endpoint: Endpo
     clock, config = FalseClock(tmp_path / "clock"), tmp_path / "conf"
     config.touch()
     clock.shift("+1d" if direction == "-" else "-1d")
-    server = start(*flags(endpoint), "--config", config, "--disk-timeout", "86400", test_clock=False, env=clock.env)
+    server = start(*server_pager(endpoint), "--config", config, "--disk-timeout", "86400", test_clock=False, env=clock.env)
     store_harmless_data(Client(server))
     server.stop()
     clock.shift("+0 x100")

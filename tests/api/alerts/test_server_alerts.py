@@ -1,11 +1,11 @@
-"""The setting alerts-server. test_source_pages.py covers the problems of sources, and tests/cluster/test_node_alerts.py those of a cluster."""
+"""Server problems. test_source_pages.py covers the problems of sources, and tests/cluster/test_node_alerts.py those of a cluster."""
 import itertools
 import json
 import ssl
 
 import pytest
 
-from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver
+from lib.alerting import ROUTING_KEY, SMALL_DISK, Timeline, bodies, receiver, server_pager
 from lib.certificates import issue
 from lib.client import Client, at
 from lib.false_clock import FalseClock
@@ -32,8 +32,7 @@ def config(tmp_path):
 @pytest.fixture
 def serve(start, endpoint, config):
     def begin(*flags, form="json", tls=None, **members):
-        setting = json.dumps([receiver(endpoint, form, **members)])
-        return Timeline(start("--config", config, "--alerts-private", "--alerts-server", setting, *flags), tls=tls)
+        return Timeline(start("--config", config, *server_pager(endpoint, form, **members), *flags), tls=tls)
     return begin
 
 
@@ -137,7 +136,7 @@ def issue_token(line, name, seconds):
 @pytest.fixture
 def with_tokens(start, endpoint):
     token = "s" * 24
-    return Timeline(start("--token", token, "--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])), token=token)
+    return Timeline(start("--token", token, *server_pager(endpoint)), token=token)
 
 
 @pytest.mark.parametrize("lifetime, due", [(90 * DAY, 76 * DAY), (6 * DAY, 3 * DAY)])
@@ -166,7 +165,7 @@ def test_many_problems_of_one_kind_hide_no_other_kind(with_tokens, endpoint):
 
 def test_retention_that_is_held_after_a_clock_jump(start, endpoint, tmp_path):
     clock = FalseClock(tmp_path / "clock")
-    client = Client(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=False, env=clock.env))
+    client = Client(start(*server_pager(endpoint), test_clock=False, env=clock.env))
     client.queue("orders").enqueue(ttl_seconds=120)
     minutes = itertools.count(6, 6)
 
@@ -184,7 +183,7 @@ def restored(start, endpoint, tmp_path, has_follower):
         report_backup(original)
     backup(original.server, tmp_path / "copy")
     restore(tmp_path / "copy", tmp_path / "restored")
-    return Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), data=tmp_path / "restored"))
+    return Timeline(start(*server_pager(endpoint), data=tmp_path / "restored"))
 
 
 def release_retention(line):
@@ -225,7 +224,7 @@ def test_each_follower_is_its_own_problem(serve, endpoint):
 
 
 def test_an_alert_that_died_undelivered_is_raised_again(start):
-    line = Timeline(start("--outbound", "off", "--alerts-server", json.dumps([{"url": "https://pager.example/"}])))
+    line = Timeline(start("--outbound", "off", "--pager", "json:https://pager.example/"))
     report_backup(line)
     line.wait(61, 60)
     line.restart()
@@ -236,7 +235,7 @@ def test_an_alert_that_died_undelivered_is_raised_again(start):
 
 
 def test_it_repeats_on_request_and_is_signed(serve, endpoint):
-    line = serve(kind="unhealthy", repeat_seconds=600, secret="s")
+    line = serve(repeat_seconds=600, secret="s")
     let_backup_lag(line)
     line.wait(599, 1)
     assert states(line) == ["failing"] * 2 and "Nixie-Signature" in endpoint.take().headers
@@ -259,25 +258,17 @@ def test_formats_and_secrecy(serve, endpoint, form, recovery):
     first, second = (request.body for request in endpoint.received)
     assert b"vault is 121 seconds behind" in first and b"nixie backup --retire" in first and recovery in second
     shown = json.dumps([line.alerts(), line.client.get("/config").json, line.server.stderr()])
-    assert "alerts-server" in shown and endpoint.url not in shown and ROUTING_KEY not in shown
+    assert '"pager"' in shown and endpoint.url not in shown and ROUTING_KEY not in shown
 
 
 def test_a_reload_alerts_a_new_receiver_and_resolves_a_removed_one(start, endpoint, config):
-    line = Timeline(start("--config", config, "--alerts-private"))
+    line = Timeline(start("--config", config))
     let_backup_lag(line)
     assert states(line) == []
-    setting = f"alerts-server = {json.dumps([receiver(endpoint, 'pagerduty')])}\n"
+    setting = f"pager = {json.dumps(receiver(endpoint, 'pagerduty'))}\n"
     for text in setting, setting, "":
         reload(line.server, config, text)
         line.wait(1, 60)
         line.await_delivery()
     trigger, resolution = bodies(endpoint)
     assert (resolution["event_action"], resolution["dedup_key"]) == ("resolve", trigger["dedup_key"])
-
-
-@pytest.mark.parametrize("value, error", [
-    ("[", "must be an array"), ("[1]", "must be an object"), ("[{}]", "url is required"), ('[{"url": "URL"}]', "private address"),
-    ('[{"url": "URL", "kind": "rate"}]', "must be unhealthy"), ('[{"url": "URL", "values": true}]', "only to queues")])
-def test_a_faulty_setting_is_refused(endpoint, value, error):
-    done = run("serve", "--check", "--alerts-server", value.replace("URL", endpoint.url))
-    assert done.returncode != 0 and "--alerts-server: " in done.stderr and error in done.stderr and endpoint.url not in done.stderr

@@ -1,12 +1,11 @@
 """A backlog is no burst of deaths, and a lost dead-letter queue pages. A second server is the broker."""
 import contextlib
 import datetime
-import json
 
 import pika
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, default_objectives
 from lib.client import FORM, at
 from lib.observe import eventually
 from lib.source_client import SourceClient, await_catch_up
@@ -29,8 +28,7 @@ def broker(start):
 
 @pytest.fixture
 def line(start, endpoint):
-    return Timeline(start(*SMALL, "--objectives-default", '{"dead_per_hour": 1000}', "--alerts-private",
-                          "--alerts-server", json.dumps([receiver(endpoint)])))
+    return Timeline(start(*SMALL, "--pager", f"json:{endpoint.url}", *default_objectives(dead_per_hour=1000)))
 
 
 @pytest.fixture

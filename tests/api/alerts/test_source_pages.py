@@ -1,11 +1,11 @@
-"""A source that fails pages through alerts-server, and its letters count once it has caught up. A second server is the broker."""
+"""A source that fails is a problem of the server, and its letters count once it has caught up. A second server is the broker."""
 import datetime
 import json
 
 import pika
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, default_objectives, server_pager
 from lib.client import FORM, Client, at
 from lib.http_proxy import reserved_port
 from lib.observe import eventually
@@ -52,7 +52,7 @@ def reports(line, endpoint):
 
 def test_a_source_pages_after_five_minutes_of_failure_and_recovers(start, broker, endpoint):
     park(broker, 0)
-    line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])))
+    line = Timeline(start(*server_pager(endpoint)))
     source = add_source(line, broker)
     broker.kill()
     await_state(source, "failing")
@@ -73,7 +73,7 @@ def test_a_source_pages_after_five_minutes_of_failure_and_recovers(start, broker
 @pytest.mark.parametrize("form", ["json", "pagerduty"])
 def test_sources_that_fail_together_share_a_page_and_a_later_one_has_its_own(start, broker, endpoint, form):
     park(broker, 0)
-    line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint, form)])))
+    line = Timeline(start(*server_pager(endpoint, form)))
     client = SourceClient(line.server)
     broker.kill()
 
@@ -132,8 +132,7 @@ def test_letters_count_after_the_first_catch_up_whatever_their_age(start, broker
 
 def test_a_share_means_deaths_per_hour_for_collected_letters(start, broker, endpoint):
     park(broker, 0)
-    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
-                          "--objectives-default", '{"dead_share": 0.05, "success_seconds": 60}'))
+    line = Timeline(start(*SMALL, "--pager", f"json:{endpoint.url}", *default_objectives(dead_share=0.05, success_seconds=60)))
     source = add_source(line, broker)
     eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
     for total in range(5, 20, 5):
@@ -156,8 +155,7 @@ def test_an_unverified_redrive_keeps_its_incident_for_a_day(start, broker, endpo
     failure = {"topic_poisoned": "orders", "reason_poisoned": "no rate"}
     Client(broker).queue("orders").put()
     park(broker, 0)
-    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
-                          "--objectives-default", '{"dead_share": 0}'))
+    line = Timeline(start(*SMALL, "--pager", f"json:{endpoint.url}", *default_objectives(dead_share=0)))
     source = SourceClient(line.server, url=f"amqp://127.0.0.1:{broker.amqp_port}", dead=["dead"], allow=["orders"])
     source.add()
     eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
@@ -182,8 +180,7 @@ def test_an_unverified_redrive_keeps_its_incident_for_a_day(start, broker, endpo
 
 def test_a_page_names_the_handler_but_not_the_value_of_a_split(start, broker, endpoint):
     park(broker, 0)
-    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
-                          "--objectives-default", '{"dead_share": 0}'))
+    line = Timeline(start(*SMALL, "--pager", f"json:{endpoint.url}", *default_objectives(dead_share=0)))
     source = SourceClient(line.server, url=f"amqp://127.0.0.1:{broker.amqp_port}", dead=["dead"], allow=["orders"])
     source.add()
     eventually(lambda: any(b"caught_up" in file.read_bytes() for file in line.server.data.glob("segment-*")))
@@ -203,8 +200,7 @@ def test_an_old_backlog_is_unattended_from_its_collection_and_pages_once(start, 
     death = {"queue": "orders", "reason": "rejected", "count": 1, "time": datetime.datetime.strptime(at(-3 * 86400), FORM), "exchange": "",
              "routing-keys": ["orders"]}
     park(broker, 20, {"x-death": [death]})
-    line = Timeline(start(*SMALL, "--alerts-private", "--alerts-default", json.dumps([receiver(endpoint, kind="objective")]),
-                          "--objectives-default", '{"finish_seconds": 3600, "dead_share": 0.05, "triage_seconds": 86400}'))
+    line = Timeline(start(*SMALL, "--pager", f"json:{endpoint.url}"))
     add_source(line, broker).letters(20)
     line.wait(60, 86400 - 120)
     assert line.alerts() == []

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.alerting import SMALL_DISK, Timeline, bodies, receiver, receiver_reports
+from lib.alerting import SMALL_DISK, Timeline, bodies, default_objectives, receiver, receiver_reports, server_pager
 from lib.observe import eventually, findings
 from lib.server import Server
 from lib.webhooks import Endpoint, reload
@@ -45,9 +45,9 @@ def statuses(line: Timeline) -> list[str]:
     return [m["status"] for m in line.alerts()]
 
 
-def report_backup(line: Timeline) -> None:
+def report_backup(line: Timeline, name: str = "vault") -> None:
     log = line.client.get("/backup").json
-    assert line.client.post("/backup", {"log_id": log["log_id"], "at_ms": log["at_ms"], "follow": True, "follower": "vault"}).status < 300
+    assert line.client.post("/backup", {"log_id": log["log_id"], "at_ms": log["at_ms"], "follow": True, "follower": name}).status < 300
 
 
 @pytest.mark.parametrize("form", ["json", "pagerduty"])
@@ -74,7 +74,7 @@ def test_a_dead_alert_is_raised_again_once(start: Start, pager: Endpoint, form: 
 @pytest.mark.parametrize("form", ["json", "pagerduty"])
 @pytest.mark.parametrize("of_server", [False, True])
 def test_a_dead_recovery_is_sent_again_after_a_restart(start: Start, pager: Endpoint, form: str, of_server: bool) -> None:
-    line = serve(start, *(("--alerts-server", json.dumps([receiver(pager, form)])) if of_server else ()))
+    line = serve(start, *(server_pager(pager, form) if of_server else ()))
     queue = line.client.queue("orders")
     queue.put(alerts=[receiver(pager, form, kind="objective")], objectives={"finish_seconds": 60})
     report_backup(line) if of_server else queue.enqueue()
@@ -94,14 +94,8 @@ def test_a_dead_recovery_is_sent_again_after_a_restart(start: Start, pager: Endp
     assert bodies(pager)[1:] == [bodies(pager)[1]] * 2
 
 
-def older_settings(pager: Endpoint, chat: Endpoint) -> tuple[str, ...]:
-    return "--alerts-server", json.dumps([receiver(pager)]), "--alerts-default", json.dumps([receiver(chat, kind="unhealthy")])
-
-
-@pytest.mark.parametrize("has_older_settings", [False, True])
-def test_a_failing_receiver_is_reported_to_the_others(start: Start, pager: Endpoint, chat: Endpoint, has_older_settings: bool) -> None:
-    settings = older_settings(pager, chat) if has_older_settings else ("--pager", f"json:{pager.url}", "--chat", f"json:{chat.url}")
-    line = Timeline(start("--alerts-private", *settings))
+def test_a_failing_receiver_is_reported_to_the_others(start: Start, pager: Endpoint, chat: Endpoint) -> None:
+    line = Timeline(start("--pager", f"json:{pager.url}", "--chat", f"json:{chat.url}"))
     pager.status = 404
     report_backup(line)
     wait(line, 61, 60, 300)
@@ -111,7 +105,7 @@ def test_a_failing_receiver_is_reported_to_the_others(start: Start, pager: Endpo
     eventually(lambda: receiver_reports(chat) == ["failing"])
     assert findings(line.client)["D182"] == "warn"
     assert "the json receiver at 127.0.0.1: Http404 for 10 min" in bodies(chat)[-1]["summary"] and "/hook" not in json.dumps(bodies(chat))
-    assert len(chat.received) == (1 if has_older_settings else 2)
+    assert len(chat.received) == 2
     line.restart()
     wait(line, 1, 60, 60)
     pager.status = 200
@@ -124,7 +118,7 @@ def test_a_failing_receiver_is_reported_to_the_others(start: Start, pager: Endpo
 
 
 def test_the_report_about_a_receiver_of_a_queue_ends_with_its_alert(start: Start, pager: Endpoint, chat: Endpoint) -> None:
-    line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(pager)])))
+    line = Timeline(start("--alerts-private", *server_pager(pager)))
     chat.status = 500
     queue = line.client.queue("orders")
     queue.put(alerts=[receiver(chat, kind="dead_letter", after_seconds=0)])
@@ -139,9 +133,11 @@ def test_the_report_about_a_receiver_of_a_queue_ends_with_its_alert(start: Start
 
 def test_a_removed_receiver_is_resolved_once_the_disk_has_room(start: Start, pager: Endpoint, tmp_path: Path) -> None:
     config = tmp_path / "conf"
-    receivers = [receiver(pager, "pagerduty", url=f"{pager.url}/{n}") for n in range(12)]  # more resolutions than any remaining room holds
-    config.write_text(f"alerts-server = {json.dumps(receivers)}\n")
-    line = Timeline(start("--config", config, "--alerts-private", "--outbound", "off", *SMALL_DISK))
+    config.write_text(f"pager = {json.dumps(receiver(pager, 'pagerduty'))}\n")
+    line = Timeline(start("--config", config, "--alerts-private", "--outbound", "off", *SMALL_DISK, *default_objectives()))
+    for n in range(8):  # more resolutions than any remaining room holds
+        report_backup(line, f"vault{n}")
+    line.wait(61, 60)
     queue = line.client.queue("orders")
     queue.put(alerts=[receiver(pager, kind="dead_letter", after_seconds=10, repeat_seconds=60)] * 16)
     queue.dead()
@@ -154,4 +150,4 @@ def test_a_removed_receiver_is_resolved_once_the_disk_has_room(start: Start, pag
     def actions() -> list[str]:
         line.wait(0)
         return [m["headers"]["action"] for m in line.alerts() if "action" in m["headers"]]
-    eventually(lambda: actions() == ["trigger"] * 12 + ["resolve"] * 12)
+    eventually(lambda: actions() == ["trigger"] * 9 + ["resolve"] * 9)  # the followers and the disk

@@ -3,7 +3,8 @@ import json
 
 import pytest
 
-from lib.alert_delivery import DESK, advance, alert, default, delivered, endpoint, raised, restart, take  # noqa: F401
+from lib.alert_delivery import DESK, advance, alert, chat, delivered, endpoint, raised, restart, take  # noqa: F401
+from lib.alerting import bodies
 from lib.client import Client, at
 from lib.server import WITHOUT_OBJECTIVES, run
 
@@ -71,7 +72,7 @@ class Shop:
         return [json.loads(m["payload"]) for m in raised(self.client)]
 
     def reported(self):
-        return [document["state"] for document in self.documents()]
+        return [document["state"] for document in self.documents() if document["kind"] != "new_group"]
 
 
 def down(*_):
@@ -374,14 +375,15 @@ def test_a_recovered_cause_keeps_its_page(serve):
 @pytest.mark.parametrize("is_default", [False, True])
 def test_each_incident_and_each_recovery_is_reported_once(serve, endpoint, is_default):
     alerts = [alert(endpoint, "json", "unhealthy")]
-    shop = Shop(serve(*(default(*alerts) if is_default else ())), alerts=None if is_default else alerts)
+    shop = Shop(serve(*chat(endpoint) if is_default else ()), alerts=None if is_default else alerts)
     for _ in range(2):
         shop.run(200, down)
         assert shop.reported()[-1] == "failing"
         shop.run(200)
     assert shop.reported() == ["failing", "healthy"] * 2
-    assert take(endpoint)["summary"].startswith("Timeout: no - orders is failing: ")
-    assert take(endpoint)["summary"] == "orders has recovered"
+    delivered(shop.client)
+    page, recovery, *_ = (body["summary"] for body in bodies(endpoint) if body["kind"] == "unhealthy")
+    assert page.startswith("Timeout: no - orders is failing: ") and recovery == "orders has recovered"
 
 
 @pytest.mark.parametrize("form", ["slack", "teams"])
@@ -404,7 +406,7 @@ def test_a_new_cause_pages_again_and_all_resolve_together(serve, endpoint):
 
 
 def test_a_stall_pages(serve, endpoint):
-    shop = Shop(serve(*default(alert(endpoint, "json", "unhealthy"))))
+    shop = Shop(serve(*chat(endpoint)))
     shop.send(3)
     shop.wait(900)
     assert take(endpoint)["summary"] == "orders is stalled: 3 messages wait, and no worker asks for work"

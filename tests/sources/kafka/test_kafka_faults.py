@@ -1,5 +1,4 @@
 """Crashes, outages, damaged data and access control. These tests share a broker of their own, which they may disrupt."""
-import json
 import os
 import re
 import subprocess
@@ -7,7 +6,7 @@ import time
 
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, server_pager
 from lib.cluster import Cluster
 from lib.kafka import free_ports
 from lib.kafka_admin import AUTHORIZER, ClusterResource, Group, Topic
@@ -121,7 +120,7 @@ def test_records_that_retention_deleted_unread_are_counted(own, server, deleted,
 
 def test_lost_records_and_an_unreadable_topic_page(own, start):
     with Endpoint(200) as endpoint:
-        line = Timeline(start("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)])))
+        line = Timeline(start(*server_pager(endpoint)))
         dlt, hidden = own.create_topic(), own.create_topic()
         Topic(own.cluster, hidden).grant("Describe")
         own.create_topic()  # the ACLs are now in force

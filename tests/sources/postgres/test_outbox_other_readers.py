@@ -4,7 +4,7 @@ import json
 import psycopg
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, server_pager
 from lib.observe import eventually, findings
 from lib.outbox import PASSWORD, Shop, write_secrets
 from lib.server import run
@@ -30,7 +30,7 @@ def delete_after_the_read(shop):
 
 def test_rows_that_keep_disappearing_warn_and_page(open_shop):
     with Endpoint(200) as endpoint:
-        shop = open_shop("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=True)
+        shop = open_shop(*server_pager(endpoint), test_clock=True)
         line = Timeline(shop.server)
         shop.add()
         for _ in range(3):
@@ -69,7 +69,7 @@ def test_two_servers_notice_each_other_until_one_stops_reading(shop, open_shop):
 
 def test_seeing_another_reader_pages_although_no_row_is_missing(shop, open_shop):
     with Endpoint(200) as endpoint:
-        second = open_shop("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=True)
+        second = open_shop(*server_pager(endpoint), test_clock=True)
         line = Timeline(second.server)
         second.add()
         eventually(lambda: warns(second))

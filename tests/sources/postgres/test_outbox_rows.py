@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from lib.alerting import Timeline, bodies, receiver
+from lib.alerting import Timeline, bodies, server_pager
 from lib.false_clock import FalseClock
 from lib.observe import eventually, findings, metric
 from lib.webhooks import Endpoint
@@ -321,7 +321,7 @@ def test_rows_that_a_trigger_keeps_stop_the_source_without_repeats(shop):
 
 def test_waiting_rows_are_visible_and_page_after_five_minutes(open_shop):
     with Endpoint(200) as endpoint:
-        shop = open_shop("--alerts-private", "--alerts-server", json.dumps([receiver(endpoint)]), test_clock=True)
+        shop = open_shop(*server_pager(endpoint), test_clock=True)
         line = Timeline(shop.server)
         shop.queue().put(max_messages=1)
         shop.add()
