@@ -30,7 +30,8 @@ def builds(settings: Any) -> dict[str, Any]:
 
 class ProductionNixie(Nixie):
     def command(self) -> list[Any]:
-        return [*super().command(), "--protect", "--objectives-default", '{"finish_seconds": 3600, "dead_share": 0.05}']
+        return [*super().command(), "--default.protect=true", "--default.objectives.finish_seconds=1h",
+                "--default.objectives.dead_share=5%"]
 
 
 def outcome(message: dict[str, Any], trace: str | None) -> dict[str, Any]:

@@ -14,13 +14,11 @@
 #include "doctor/doctor.h"
 #include "engine/alert_state.h"
 #include "engine/memory.h"
-#include "engine/sources.h"
 #include "net/refusals.h"
 #include "service/service.h"
 #include "sources/runner/sources.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -199,14 +197,10 @@ static const struct alert *find_for_test(void *ctx, uint64_t message_id, uint64_
     const struct alert *alert = delivery_test_find(a->test, message_id, &may_send);
     if (alert != NULL)
         return may_send ? alert : NULL;
-    const struct alert_list *const lists[] = {a->defaults, server_alerts_watch(a->server)->alerts};
-    for (size_t k = 0; resolves && k < sizeof lists / sizeof *lists; k++) {
-        for (size_t i = 0; i < lists[k]->count; i++) {
-            if (lists[k]->receivers[i] == receiver)
-                return &lists[k]->items[i];
-        }
-    }
-    return resolves ? alerts_post_find_retired(a->post, receiver) : NULL;
+    if (!resolves)
+        return NULL;
+    alert = alert_list_find_receiver(a->defaults, receiver);
+    return alert != NULL ? alert : alerts_post_find_retired(a->post, receiver);
 }
 
 static void record_for_test(void *ctx, uint64_t message_id, const char *error_class,
@@ -220,37 +214,13 @@ struct sweep {
     size_t left;
 };
 
-/* True if a default alert about work that has not died yet is due, or has to measure the backlog. */
-static bool needs_early_watch(const struct alerts *a, const struct queue_view *brief, int64_t now) {
-    struct engine *e = a->service->engine;
-    const struct alert_list *defaults = defaults_of(a, brief);
-    for (size_t i = 0; i < defaults->count; i++) {
-        const struct alert *alert = &defaults->items[i];
-        struct queue_view q;
-        if (alert->kind == ALERT_FAILING && engine_failing_causes(e, now, brief->name) > 0)
-            return true;
-        if (alert->kind == ALERT_BREAKER_OPENED && brief->effective->protects &&
-            brief->failures > 0)
-            return true;
-        if (alert->kind == ALERT_UNHEALTHY &&
-            engine_health(e, now, brief->name).state != HEALTH_HEALTHY)
-            return true;
-        if (alert->kind == ALERT_OBJECTIVE && engine_incidents(e, brief->name).count > 0)
-            return true;
-        if (alert->kind == ALERT_WAITING && brief->ready > 0 &&
-            engine_queue(e, brief->name, &q) == OK &&
-            waiting_exceeds(e, &q, alert->after_ms / 2, now))
-            return true;
-    }
-    return false;
-}
-
+/* True if an inherited alert has something to report, or may have soon. */
 static bool needs_watch(const struct alerts *a, const struct queue_view *q, int64_t now) {
-    struct source_view source;
-    return q->deaths > 0 || q->dead_letters > 0 || q->breaker_opened > 0 || q->paused_at != 0 ||
-           q->redriven > 0 || engine_source(a->service->engine, q->name, &source) ||
-           unseen_failures_are_unannounced(a->service->engine, q->name) ||
-           needs_early_watch(a, q, now);
+    struct engine *e = a->service->engine;
+    return q->deaths > 0 || q->dead_letters > 0 || unseen_failures_are_unannounced(e, q->name) ||
+           (a->routing.chat != 0 && engine_health(e, now, q->name).state != HEALTH_HEALTHY) ||
+           ((a->routing.pager != 0 || alerts_go_to_chat(a, q)) &&
+            engine_incidents(e, q->name).count > 0);
 }
 
 static bool sweep_queue(void *ctx, const struct queue_view *q) {
@@ -316,7 +286,6 @@ struct alerts *alerts_new(struct service *service, const struct alerts_settings 
 }
 
 void alerts_configure(struct alerts *a, const struct alerts_settings *settings) {
-    const bool was_replaceable = a->routing.is_replaceable;
     alert_routing_release(&a->routing);
     alert_routing_init(&a->routing, settings);
     alerts_post_configure(a->post, &a->routing);
@@ -324,8 +293,7 @@ void alerts_configure(struct alerts *a, const struct alerts_settings *settings) 
     heartbeat_configure(a->heartbeat, settings->heartbeat, a->routing.pager);
     server_alerts_set_backup_interval(a->server, settings->backup_interval_ms);
     const struct span defaults = buf_span(&a->routing.queues);
-    if (span_equal(defaults, buf_span(&a->defaults->text)) &&
-        was_replaceable == a->routing.is_replaceable)
+    if (span_equal(defaults, buf_span(&a->defaults->text)))
         return;
     alert_list_unref(a->defaults);
     alert_list_unref(a->external_defaults);
@@ -406,7 +374,7 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
         if (alert->reports_approvals)
             notifications_send(&n, notification_kind_of(alert->kind, true), i);
     }
-    unseen_failures_announce(&n, !a->routing.is_replaceable);
+    unseen_failures_announce(&n);
     review(&n, -1);
     if (w->state.snoozed_until != 0 && (w->state.snoozed_until <= now || w->alerts->count == 0))
         alert_state_snooze(&w->state, 0);
@@ -546,10 +514,6 @@ bool alerts_go_to_chat(const struct alerts *a, const struct queue_view *q) {
     return a != NULL && alert_routing_sends_all_to_chat(&a->routing, q->effective);
 }
 
-bool alerts_default_is_replaceable(const struct alerts *a) {
-    return a != NULL && a->routing.is_replaceable;
-}
-
 struct server_alerting alerts_describe(const struct alerts *a) {
     struct server_alerting facts = {0};
     if (a != NULL) {
@@ -614,27 +578,15 @@ const char *alerts_test(struct alerts *a, struct span queue, struct span alerts,
     return refusal;
 }
 
-/* `setting` is NULL for the alerts of `pager` and `chat`. */
-static void add_to_test(struct alerts *a, const struct alert_list *list, const char *setting) {
-    for (size_t i = 0; i < list->count; i++) {
-        char name[32];
-        if (setting != NULL)
-            snprintf(name, sizeof name, "%s[%u]", setting, (unsigned)i);
-        delivery_test_add(a->test,
-                          setting != NULL
-                              ? name
-                              : receiver_role_name(receiver_role_of(list->items[i].kind, false)),
-                          &list->items[i]);
-    }
-}
-
 const char *alerts_test_receivers(struct alerts *a, int64_t hold_ms, delivery_test_done *done,
                                   void *ctx) {
     if (!can_send(a))
         return CANNOT_SEND;
     if (delivery_test_is_running(a->test))
         return "another test is running";
-    add_to_test(a, a->defaults, a->routing.is_replaceable ? "alerts-default" : NULL);
-    add_to_test(a, server_alerts_watch(a->server)->alerts, "alerts-server");
+    for (size_t i = 0; i < a->defaults->count; i++) {
+        const struct alert *alert = &a->defaults->items[i];
+        delivery_test_add(a->test, receiver_role_of(alert->kind, false), alert);
+    }
     return delivery_test_start(a->test, server_alerts_host(a->server), hold_ms, done, ctx);
 }

@@ -60,8 +60,6 @@ void alerts_inherited_by(const struct alerts *a, const struct queue_view *q, str
 void alerts_applying_to(const struct alerts *a, const struct queue_view *q, struct buf *out);
 /* True if the queue's endpoint is external, and the chat therefore gets what the pager would. */
 bool alerts_go_to_chat(const struct alerts *a, const struct queue_view *q);
-/* True if the inherited alerts are those of `alerts-default`, all of which a queue loses with its first own alert. */
-bool alerts_default_is_replaceable(const struct alerts *a);
 struct server_alerting alerts_describe(const struct alerts *a); /* for the doctor */
 /* The queue got a policy. */
 void alerts_note(struct alerts *a, struct span queue, int64_t now);

@@ -19,7 +19,7 @@ struct delivery_test {
     struct loop_timer deadline; /* first */
     struct service *service;
     struct alerts_post *post;
-    struct tested_receiver *receivers; /* DELIVERY_TEST_RECEIVERS_MAX, or NULL between tests */
+    struct tested_receiver receivers[RECEIVER_ROLES];
     size_t count;
     struct heartbeat *heartbeat;
     struct delivery_step heartbeat_step; /* skipped if there is none */
@@ -30,8 +30,6 @@ struct delivery_test {
 
 static void reset(struct delivery_test *t) {
     loop_timer_stop(&t->deadline);
-    free(t->receivers);
-    t->receivers = NULL;
     t->count = 0;
     t->done = NULL;
 }
@@ -98,20 +96,17 @@ bool delivery_test_is_running(const struct delivery_test *t) {
     return t->done != NULL;
 }
 
-void delivery_test_add(struct delivery_test *t, const char *setting, const struct alert *alert) {
+void delivery_test_add(struct delivery_test *t, enum receiver_role role,
+                       const struct alert *alert) {
     for (size_t i = 0; i < t->count; i++) {
         if (alert_receiver_id(&t->receivers[i].alert) == alert_receiver_id(alert))
             return;
     }
-    if (t->receivers == NULL)
-        t->receivers = mem_alloc(DELIVERY_TEST_RECEIVERS_MAX * sizeof *t->receivers);
-    assert(t->count < DELIVERY_TEST_RECEIVERS_MAX);
+    assert(t->count < RECEIVER_ROLES);
     struct tested_receiver *r = &t->receivers[t->count++];
-    snprintf(r->setting, sizeof r->setting, "%s", setting);
-    r->alert = *alert;
+    *r = (struct tested_receiver){.role = role, .alert = *alert};
     r->keeps_incidents =
-        alert->format == ALERT_PAGERDUTY ||
-        (alert->format == ALERT_JSON && strcmp(setting, receiver_role_name(RECEIVER_PAGER)) == 0);
+        alert->format == ALERT_PAGERDUTY || (alert->format == ALERT_JSON && role == RECEIVER_PAGER);
     r->alert.kind = ALERT_UNHEALTHY; /* that of the server's problems, which form no digest */
 }
 
@@ -189,7 +184,7 @@ const char *delivery_test_start(struct delivery_test *t, const char *host, int64
     return NULL;
 }
 
-static struct tested_receiver *receiver_of(const struct delivery_test *t, uint64_t message_id) {
+static struct tested_receiver *receiver_of(struct delivery_test *t, uint64_t message_id) {
     for (size_t i = 0; i < t->count; i++) {
         if (t->receivers[i].page.message_id == message_id ||
             t->receivers[i].recovery.message_id == message_id)
@@ -217,7 +212,7 @@ static void cancel_held_recovery(struct delivery_test *t, struct delivery_step *
         recovery->state = STEP_SKIPPED;
 }
 
-const struct alert *delivery_test_find(const struct delivery_test *t, uint64_t message_id,
+const struct alert *delivery_test_find(struct delivery_test *t, uint64_t message_id,
                                        bool *ret_may_send) {
     const struct tested_receiver *r = receiver_of(t, message_id);
     if (r == NULL)

@@ -3,10 +3,10 @@
 #pragma once
 
 #include "alerts/call.h"
+#include "alerts/routing.h"
 
 #define DELIVERY_TEST_SECONDS 30
 #define DELIVERY_TEST_HOLD_SECONDS_MAX 3600
-#define DELIVERY_TEST_RECEIVERS_MAX (2 * ALERTS_MAX)
 
 struct alerts_post;
 struct heartbeat;
@@ -20,7 +20,7 @@ struct delivery_step {
 };
 
 struct tested_receiver {
-    char setting[32]; /* "pager", or "alerts-server[1]" */
+    enum receiver_role role;
     struct alert alert;
     bool keeps_incidents; /* open until their recovery */
     struct delivery_step page, recovery;
@@ -38,7 +38,7 @@ void delivery_test_free(struct delivery_test *t);
 bool delivery_test_is_running(const struct delivery_test *t);
 
 /* Adds a receiver to the next test, unless it has that one. */
-void delivery_test_add(struct delivery_test *t, const char *setting, const struct alert *alert);
+void delivery_test_add(struct delivery_test *t, enum receiver_role role, const struct alert *alert);
 /* Returns NULL and calls `done` in a later turn, or returns the reason why it cannot start. */
 const char *delivery_test_start(struct delivery_test *t, const char *host, int64_t hold_ms,
                                 delivery_test_done *done, void *ctx);
@@ -47,7 +47,7 @@ void delivery_test_abort(struct delivery_test *t, const char *error_class, const
 
 /* The receiver of a message of the running test, or NULL if it has no such message. `ret_may_send` is false if the test no longer
  * needs it. */
-const struct alert *delivery_test_find(const struct delivery_test *t, uint64_t message_id,
+const struct alert *delivery_test_find(struct delivery_test *t, uint64_t message_id,
                                        bool *ret_may_send);
 /* Records the result of a message. `error_class` is empty after a success, and NULL if the message was not sent. */
 void delivery_test_record(struct delivery_test *t, uint64_t message_id, const char *error_class,

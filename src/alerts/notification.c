@@ -210,6 +210,21 @@ static enum notification_state end_orphan(struct notifier *n, const struct notif
     return close_incident(n, kind, receiver, x) ? NOTIFICATION_RESOLVED : NOTIFICATION_CLEARING;
 }
 
+/* After a restart with other settings, the receiver may remain with another kind of alert. */
+static enum notification_state end_without_alert(struct notifier *n,
+                                                 const struct notification_kind *kind,
+                                                 const struct incident *x) {
+    const struct alert *receiver = alert_list_find_receiver(n->watch->alerts, x->receiver);
+    const enum notification_state state = end_orphan(n, kind, receiver, x);
+    const struct span queue = watch_name(n->watch);
+    if (receiver != NULL && state == NOTIFICATION_RESOLVED)
+        log_warn(
+            "the incident %s is closed because its alert %s is gone: check the queue %.*s, which may not have recovered",
+            incident_key_of(x->id).text, alert_kind_name(x->kind), (int)queue.n,
+            (const char *)queue.p);
+    return state;
+}
+
 static enum notification_state advance(struct notifier *n, const struct notification_kind *kind,
                                        struct incident *x) {
     struct watch *w = n->watch;
@@ -217,9 +232,8 @@ static enum notification_state advance(struct notifier *n, const struct notifica
     const struct alert *retired = i < 0 ? alerts_post_find_retired(n->all.post, x->receiver) : NULL;
     if (retired != NULL) /* its resolution could not be stored when it was removed */
         return end_orphan(n, kind, retired, x);
-    /* After a restart with other settings, the receiver may remain with another kind of alert. */
     if (i < 0 && !kind->outlives_alert)
-        return end_orphan(n, kind, alert_list_find_receiver(w->alerts, x->receiver), x);
+        return end_without_alert(n, kind, x);
     if (kind->persists(n, (size_t)i, x)) {
         x->clear_since = 0;
         return NOTIFICATION_SENT;

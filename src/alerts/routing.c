@@ -140,10 +140,16 @@ static void add_queue_alerts(struct json *const *receivers, bool sends_all_to_ch
     json_end(&w, ']');
 }
 
-static void translate_receivers(struct alert_routing *r, const struct span *texts) {
+void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings) {
+    *r = (struct alert_routing){.queues.max = SIZE_MAX,
+                                .external_queues.max = SIZE_MAX,
+                                .server.max = SIZE_MAX,
+                                .allows_private = settings->allows_private};
+    const struct span *texts = settings->receivers;
+    if (texts[RECEIVER_PAGER].n + texts[RECEIVER_CHAT].n == 0)
+        return;
     struct json *receivers[RECEIVER_ROLES] = {0};
     struct json_writer w;
-    uint64_t previous_id = 0;
     json_writer_init(&w, &r->server);
     json_begin(&w, '[');
     for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++) {
@@ -151,14 +157,11 @@ static void translate_receivers(struct alert_routing *r, const struct span *text
             continue;
         receivers[role] = parse_receiver(texts[role], &(struct field_errors){0});
         const struct alert alert = alert_of(receivers[role]);
+        const uint64_t id = alert_receiver_id(&alert);
         r->trusted.count += url_origin_parse(alert.url, &r->trusted.items[r->trusted.count]);
-        if (alert_receiver_id(&alert) != previous_id)
+        if (id != r->pager) /* a chat that is also the pager gets each problem once */
             put_alert(receivers[role], ALERT_UNHEALTHY, true, &w);
-        previous_id = alert_receiver_id(&alert);
-        if (role == RECEIVER_PAGER)
-            r->pager = previous_id;
-        else
-            r->chat = previous_id;
+        *(role == RECEIVER_PAGER ? &r->pager : &r->chat) = id;
     }
     json_end(&w, ']');
     add_queue_alerts(receivers, false, &r->queues);
@@ -166,66 +169,6 @@ static void translate_receivers(struct alert_routing *r, const struct span *text
         add_queue_alerts(receivers, true, &r->external_queues);
     for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++)
         json_free(receivers[role]);
-}
-
-/* -- alerts-server --------------------------------------------------------------------------- */
-
-static void put_server_alert(const struct json *alert, size_t index, struct json_writer *w,
-                             struct field_errors *errors) {
-    char prefix[32];
-    snprintf(prefix, sizeof prefix, "alerts[%zu].", index);
-    json_begin(w, '{');
-    if (json_get(alert, "kind") == NULL)
-        member_put_text(w, "kind", span_str("unhealthy"));
-    else if (!span_equal_str(member_text(alert, "kind"), "unhealthy"))
-        field_error_add(errors, prefix, "kind", "out_of_range", "must be unhealthy, or be omitted");
-    for (size_t i = 0; i < json_count(alert); i++) {
-        const struct span name = json_name_at(alert, i);
-        if (applies_only_to_queues(name))
-            field_error_add(errors, prefix, (const char *)name.p, "not_allowed",
-                            "applies only to queues");
-        member_put_name(w, name);
-        json_put_value(w, json_member_at(alert, i));
-    }
-    json_end(w, '}');
-}
-
-/* Gives each alert its kind. Anything that is not an alert is copied, for check_alerts to refuse. */
-static void translate_server_alerts(struct span setting, struct buf *out,
-                                    struct field_errors *errors) {
-    struct json *alerts = json_parse_stored(setting);
-    if (json_is(alerts, JSON_ARRAY)) {
-        struct json_writer w;
-        json_writer_init(&w, out);
-        json_begin(&w, '[');
-        for (size_t i = 0; i < json_count(alerts); i++) {
-            if (json_is(json_at(alerts, i), JSON_OBJECT))
-                put_server_alert(json_at(alerts, i), i, &w, errors);
-            else
-                json_put_value(&w, json_at(alerts, i));
-        }
-        json_end(&w, ']');
-    } else {
-        buf_add_span(out, setting);
-    }
-    json_free(alerts);
-}
-
-void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings) {
-    *r = (struct alert_routing){.queues.max = SIZE_MAX,
-                                .external_queues.max = SIZE_MAX,
-                                .server.max = SIZE_MAX,
-                                .allows_private = settings->allows_private};
-    if (settings->receivers[RECEIVER_PAGER].n + settings->receivers[RECEIVER_CHAT].n > 0) {
-        translate_receivers(r, settings->receivers);
-        return;
-    }
-    struct json *defaults = json_parse_stored(settings->defaults);
-    r->is_replaceable = json_count(defaults) > 0;
-    if (r->is_replaceable)
-        buf_add_span(&r->queues, settings->defaults);
-    json_free(defaults);
-    translate_server_alerts(settings->server, &r->server, &(struct field_errors){0});
 }
 
 void alert_routing_release(struct alert_routing *r) {
@@ -267,7 +210,7 @@ static uint32_t merge(const struct alert_routing *r, const struct effective_poli
     const struct span own_text = p->texts.alerts,
                       server_text = buf_span(
                           alert_routing_sends_all_to_chat(r, p) ? &r->external_queues : &r->queues);
-    if (server_text.n == 0 || (own_text.n > 0 && r->is_replaceable))
+    if (server_text.n == 0)
         return 0;
     struct json *own = json_parse_stored(own_text), *server = json_parse_stored(server_text);
     const bool is_exempt = own != NULL && json_count(own) == 0;
@@ -323,11 +266,8 @@ void alert_routing_check_urls(const struct alert_routing *r, struct span text,
     free(alerts);
 }
 
-static void check_alerts(struct span text, bool allows_private, struct field_errors *errors) {
-    if (text.n == 0)
-        return;
-    const bool may_be_array = memchr(text.p, ']', text.n) != NULL;
-    struct json *alerts = may_be_array ? parse_setting(text, errors) : NULL;
+static void check_alerts(struct span text, struct field_errors *errors) {
+    struct json *alerts = parse_setting(text, errors);
     if (errors->count == 0)
         alerts_check(alerts, errors);
     json_free(alerts);
@@ -336,15 +276,14 @@ static void check_alerts(struct span text, bool allows_private, struct field_err
     struct buf unused = {.max = SIZE_MAX};
     alerts_unmask(text, span_of(NULL, 0), &unused, errors); /* refuses masks */
     buf_release(&unused);
-    alert_routing_check_urls(&(struct alert_routing){.allows_private = allows_private}, text,
-                             errors);
+    alert_routing_check_urls(&(struct alert_routing){.allows_private = true}, text, errors);
 }
 
 void receiver_check(enum receiver_role role, struct span text, struct field_errors *errors) {
     struct json *receiver = parse_receiver(text, errors);
     if (receiver == NULL)
         return;
-    /* An object may come from one of the older settings, with the kind that it had there. */
+    /* An object may be a copy of an alert, with its kind. */
     const enum alert_kind kind = role == RECEIVER_PAGER ? ALERT_OBJECTIVE : ALERT_UNHEALTHY;
     if (json_get(receiver, "kind") != NULL &&
         !span_equal_str(member_text(receiver, "kind"), alert_kind_name(kind)))
@@ -352,7 +291,7 @@ void receiver_check(enum receiver_role role, struct span text, struct field_erro
                         alert_kind_name(kind));
     struct buf alerts = {.max = SIZE_MAX};
     add_single_alert(receiver, kind, &alerts);
-    check_alerts(buf_span(&alerts), true, errors);
+    check_alerts(buf_span(&alerts), errors);
     buf_release(&alerts);
     json_free(receiver);
     for (struct field_error *e = errors->items; e < errors->items + errors->count; e++) {
@@ -360,22 +299,4 @@ void receiver_check(enum receiver_role role, struct span text, struct field_erro
             memmove(e->field, e->field + strlen(FIRST_ALERT),
                     sizeof e->field - strlen(FIRST_ALERT));
     }
-}
-
-const char *alerts_check_settings(const struct alerts_settings *settings,
-                                  struct field_errors *errors) {
-    for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++) {
-        if (settings->receivers[role].n > 0)
-            receiver_check(role, settings->receivers[role], errors);
-        if (errors->count > 0)
-            return receiver_role_name(role);
-    }
-    check_alerts(settings->defaults, settings->allows_private, errors);
-    if (errors->count > 0)
-        return "alerts-default";
-    struct buf server = {.max = SIZE_MAX};
-    translate_server_alerts(settings->server, &server, errors);
-    check_alerts(buf_span(&server), settings->allows_private, errors);
-    buf_release(&server);
-    return errors->count > 0 ? "alerts-server" : NULL;
 }

@@ -1,4 +1,4 @@
-/* Translates the settings that name the server's receivers into two lists of alerts: those that queues inherit, and those for the
+/* Translates the settings `pager` and `chat` into two lists of alerts: those that queues inherit, and those for the
  * server's own problems (src/alerts/README.md#pager-and-chat). Pure; any thread. */
 #pragma once
 
@@ -20,8 +20,6 @@ enum receiver_role receiver_role_of(enum alert_kind kind, bool sends_all_to_chat
 struct alerts_settings {
     bool allows_private;                   /* any address may be called */
     struct span receivers[RECEIVER_ROLES]; /* FORMAT:TARGET, or a JSON object */
-    struct span defaults;                  /* `alerts-default`: a JSON array of alerts */
-    struct span server;                    /* `alerts-server`, in the same form */
     struct span heartbeat;                 /* a URL */
     int64_t backup_interval_ms;            /* 0: no backup is expected */
 };
@@ -39,17 +37,13 @@ struct alert_routing {
     struct buf
         external_queues; /* replaces that for a queue with `push.external`, unless it is empty */
     struct buf server;   /* all have the kind `unhealthy` */
-    bool
-        is_replaceable; /* any alert of a queue replaces all of `queues`, and not only its own kind */
     bool allows_private;
     uint64_t pager, chat; /* the alert_receiver_id of each, or 0 */
     struct trusted_origins trusted;
 };
 
-/* Both add errors that contain no secret. The second returns the name of the first invalid setting, or NULL. */
+/* Adds errors that contain no secret. */
 void receiver_check(enum receiver_role role, struct span text, struct field_errors *errors);
-const char *alerts_check_settings(const struct alerts_settings *settings,
-                                  struct field_errors *errors);
 
 /* The settings must be valid. */
 void alert_routing_init(struct alert_routing *r, const struct alerts_settings *settings);

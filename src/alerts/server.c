@@ -92,8 +92,7 @@ struct server_alerts {
     struct service *service;
     struct alerts_post *post;
     struct watch *watch;
-    size_t primary_count; /* of its alerts; the others get only PROBLEM_RECEIVER */
-    uint64_t chat;        /* its alert_receiver_id, or 0 */
+    uint64_t chat; /* its alert_receiver_id, or 0 */
     struct problem problems[PROBLEM_KINDS * SUBJECTS_MAX];
     size_t count;
     char host[256];
@@ -497,9 +496,8 @@ static bool is_for_receiver(const struct server_alerts *s, const struct problem 
     const uint64_t receiver = s->watch->alerts->receivers[i];
     if (p->kind == PROBLEM_RECEIVER)
         return receiver != failing_receiver_id(p);
-    if (p->kind == PROBLEM_SETTINGS && receiver != s->chat && s->now - p->since < SETTINGS_PAGE_MS)
-        return false;
-    return i < s->primary_count;
+    return p->kind != PROBLEM_SETTINGS || receiver == s->chat ||
+           s->now - p->since >= SETTINGS_PAGE_MS;
 }
 
 /* Returns false if the problem has ended. */
@@ -556,26 +554,11 @@ void server_alerts_save_failing_receivers(struct server_alerts *s) {
         save(s);
 }
 
-/* -- the setting ----------------------------------------------------------------------------- */
-
-/* Those of `alerts-default` can report that another receiver is unreachable. */
-static void add_fallback_receivers(struct alert_list *list, struct span defaults) {
-    struct alert_list *others = alert_list_new(defaults);
-    for (size_t i = 0; i < others->count; i++) {
-        struct alert alert = others->items[i];
-        alert.kind = ALERT_UNHEALTHY;
-        alert.repeat_ms = INT64_MAX;
-        if (alert_list_find_receiver(list, others->receivers[i]) == NULL)
-            alert_list_add(list, &alert);
-    }
-    alert_list_unref(others);
-}
+/* -- the settings ---------------------------------------------------------------------------- */
 
 void server_alerts_configure(struct server_alerts *s, const struct alert_routing *routing) {
     struct alert_list *next = alert_list_new(buf_span(&routing->server));
-    s->primary_count = next->count;
     s->chat = routing->chat;
-    add_fallback_receivers(next, buf_span(&routing->queues));
     for (size_t k = s->watch->state.count; k-- > 0;) {
         struct notifier n = notifier_of(s, service_now(s->service));
         notification_retire(&n, &server_problem, k, next);

@@ -13,10 +13,9 @@ bool unseen_failures_are_unannounced(const struct engine *e, struct span queue) 
 }
 
 /* Any other JSON receiver may be a pager. */
-static bool is_chat(const struct watch *w, const struct alert *a, bool has_chat_setting) {
+static bool is_chat(const struct watch *w, const struct alert *a) {
     return a->kind == ALERT_UNHEALTHY &&
-           (alert_is_for_chat(a) ||
-            (a->format == ALERT_JSON && has_chat_setting && watch_inherits(w, a->kind)));
+           (alert_is_for_chat(a) || (a->format == ALERT_JSON && watch_inherits(w, a->kind)));
 }
 
 static void write_document(const struct notifier *n, struct buf *out) {
@@ -46,14 +45,14 @@ static void write_document(const struct notifier *n, struct buf *out) {
 }
 
 /* Returns false if no alert could be stored. */
-static bool post_to_chats(const struct notifier *n, bool has_chat_setting) {
+static bool post_to_chats(const struct notifier *n) {
     const struct watch *w = n->watch;
     const struct alert_route route = {.is_notice = true};
     struct buf body = {.max = ALERT_BODY_MAX};
     bool is_stored = false;
     write_document(n, &body);
     for (const struct alert *a = w->alerts->items; a < w->alerts->items + w->alerts->count; a++) {
-        if (is_chat(w, a, has_chat_setting))
+        if (is_chat(w, a))
             is_stored |= alerts_post_put(n->all.post, n->now, watch_name(w), a, &route,
                                          buf_span(&body), NULL) == OK;
     }
@@ -61,17 +60,16 @@ static bool post_to_chats(const struct notifier *n, bool has_chat_setting) {
     return is_stored;
 }
 
-void unseen_failures_announce(struct notifier *n, bool has_chat_setting) {
+void unseen_failures_announce(struct notifier *n) {
     const struct watch *w = n->watch;
     struct engine *e = n->all.engine;
     bool has_chat = false;
     for (size_t i = 0; i < w->alerts->count; i++)
-        has_chat |= is_chat(w, &w->alerts->items[i], has_chat_setting);
+        has_chat |= is_chat(w, &w->alerts->items[i]);
     if (!has_chat || notifier_is_snoozed(n) || !unseen_failures_are_unannounced(e, watch_name(w)))
         return;
     /* The mark comes first. If it could not be stored afterwards, each pass would repeat the message. */
-    if (engine_set_unseen_announced(e, watch_name(w), true) == OK &&
-        !post_to_chats(n, has_chat_setting) &&
+    if (engine_set_unseen_announced(e, watch_name(w), true) == OK && !post_to_chats(n) &&
         engine_set_unseen_announced(e, watch_name(w), false) != OK)
         log_warn("cannot tell the chat of unseen failures: %s", err_text(ERR_DISK_FULL));
 }

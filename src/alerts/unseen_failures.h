@@ -5,5 +5,4 @@
 #include "alerts/notification.h"
 
 bool unseen_failures_are_unannounced(const struct engine *e, struct span queue);
-/* `has_chat_setting`: the inherited alerts are those of `pager` and `chat`. */
-void unseen_failures_announce(struct notifier *n, bool has_chat_setting);
+void unseen_failures_announce(struct notifier *n);

@@ -60,14 +60,6 @@ const struct alert *alert_list_find_receiver(const struct alert_list *list, uint
     return NULL;
 }
 
-void alert_list_add(struct alert_list *list, const struct alert *alert) {
-    if (list->count == ALERTS_EFFECTIVE_MAX)
-        return;
-    list->items = mem_grow(list->items, (list->count + 1) * sizeof *list->items);
-    list->items[list->count] = *alert;
-    list->receivers[list->count++] = alert_receiver_id(alert);
-}
-
 struct watch *watch_new(const struct queue_view *q) {
     struct watch *w = mem_alloc(sizeof *w);
     assert(q->name.n <= sizeof w->name);
@@ -232,11 +224,8 @@ static bool is_holding_back(const struct queue_view *q) {
            slowdown_is_by_protect(&q->slowdown);
 }
 
-/* The default covers both a queue and its dead-letter queue, but only the letters' owner reports them. */
-static bool has_old_letter(const struct watch *w, const struct engine *e, const struct alert *a,
+static bool has_old_letter(const struct engine *e, const struct alert *a,
                            const struct queue_view *q, int64_t now) {
-    if (watch_inherits(w, a->kind) && q->owned_letters == 0)
-        return false;
     const int64_t oldest = engine_oldest_unmuted_death(e, q->name);
     return oldest != 0 && now - oldest >= a->after_ms;
 }
@@ -247,7 +236,7 @@ static bool may_hold(const struct watch *w, const struct engine *e, const struct
     int64_t kept_from = q->oldest_retained_at;
     switch (a->kind) {
     case ALERT_DEAD_LETTER:
-        return has_old_letter(w, e, a, q, now);
+        return has_old_letter(e, a, q, now);
     case ALERT_RATE:
         return unmuted_deaths_a_minute(w) >= a->per_minute;
     case ALERT_OLDEST_AGE:

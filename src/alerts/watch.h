@@ -53,8 +53,6 @@ void alert_list_unref(struct alert_list *list); /* accepts NULL */
 int alert_list_find(const struct alert_list *list, enum alert_kind kind, uint64_t receiver);
 /* Its first alert of any kind, or NULL. */
 const struct alert *alert_list_find_receiver(const struct alert_list *list, uint64_t receiver);
-/* Appends a copy unless the list is full. The list's `text` does not change. */
-void alert_list_add(struct alert_list *list, const struct alert *alert);
 
 struct watch {
     struct hash_link by_name;           /* first */

@@ -584,16 +584,9 @@ static void put_objectives(struct json_writer *w, const struct objective_view *v
     view_flag(w, "default",
               objectives_are_set(declared) &&
                   (objectives_set(declared) & ~(unsigned)declared->inherited) == 0);
-    if (objectives_are_set(defaults) && !defaults->is_legacy_default)
+    if (objectives_are_set(defaults))
         put_inherited_objectives(w, declared);
     json_end(w, '}');
-}
-
-static void put_warnings(struct json_writer *w, struct span warnings) {
-    if (warnings.n == 0)
-        return;
-    json_name(w, "warnings");
-    json_put_raw(w, warnings);
 }
 
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w) {
@@ -650,7 +643,6 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     put_slowdown(w, &q->slowdown);
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
     view_inherited_alerts(&more->inherited_alerts, w);
-    put_warnings(w, more->warnings);
     if (more->role.reason != NULL) {
         view_str(w, "role", QUEUE_ROLE_NAMES[more->role.role]);
         view_str(w, "role_reason", more->role.reason);

@@ -37,7 +37,6 @@ struct queue_more {
     struct unseen_failures unseen_failures;
     uint64_t failing_causes;
     struct inherited_alerts inherited_alerts;
-    struct span warnings;               /* as in struct queue_options */
     int64_t snoozed_until;              /* its alerts; 0 = they are not */
     int64_t unattended_since;           /* engine_queue_unattended */
     struct role_verdict role;           /* omitted without a reason */
@@ -52,10 +51,7 @@ struct queue_options {
     bool has_no_policy;
     bool with_failing;    /* which a restart may change, unlike the rest */
     bool with_objectives; /* even if it declares none; its figures change with time */
-    struct span warnings; /* about the change that was just made: a JSON array, or empty */
 };
-struct call;
-void reply_queue_with(struct call *c, unsigned status, struct queue_options options);
 /* The same, with all that the service knows of it. (queues.c) */
 void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
                       const struct queue_view *q, struct queue_options options,

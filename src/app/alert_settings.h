@@ -2,7 +2,7 @@
 #pragma once
 
 #include "alerts/alerts.h"
-#include "service/settings.h"
+#include "service/setting.h"
 
 extern const struct setting alert_rows[];
 bool alert_settings_set(struct alerts_settings *s, int id, const char *text, struct trouble *t);
@@ -10,6 +10,3 @@ bool alert_settings_set(struct alerts_settings *s, int id, const char *text, str
 bool alert_receiver_check(enum receiver_role role, const char *text, struct trouble *t);
 /* The same for `heartbeat`. */
 bool alert_heartbeat_check(const char *text, struct trouble *t);
-/* Validates them together, once all are set. */
-bool alert_settings_check(const struct alerts_settings *s, const struct settings *settings,
-                          struct trouble *t);

@@ -4,6 +4,7 @@
 #include "app/config_help.h"
 #include "app/default_settings.h"
 #include "app/preflight.h"
+#include "app/removed_settings.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/setting.h"
@@ -460,8 +461,7 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
     if (!c->tls_cert != !c->tls_key)
         return setting_error(t, c->tls_cert != NULL ? "tls-cert" : "tls-key",
                              "--tls-cert and --tls-key must be set together");
-    if (!default_settings_finish(&c->defaults, c->settings, t) ||
-        !alert_settings_check(&c->alerts, c->settings, t))
+    if (!default_settings_read(c->settings, &c->defaults, t))
         return false;
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,
@@ -483,7 +483,7 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
 /* -- all of them ----------------------------------------------------------------------------- */
 
 /* who adds a row; else the front end of that number */
-enum { OWN = FRONTS_MAX, DEFAULTS, ALERTS, PROXY, CLUSTER };
+enum { OWN = FRONTS_MAX, DEFAULTS, ALERTS, PROXY, CLUSTER, REMOVED };
 
 struct taker {
     struct config *config;
@@ -495,7 +495,9 @@ static bool set(void *ctx, const struct settings_row *row, const char *text, str
     if (row->owner == OWN)
         return set_own(k->config, row->setting->id, text, t);
     if (row->owner == DEFAULTS)
-        return default_settings_check(row->setting, text, t);
+        return true; /* check_all reads them */
+    if (row->owner == REMOVED)
+        return removed_setting_check(row->setting, text, t);
     if (row->owner == ALERTS)
         return alert_settings_set(&k->config->alerts, row->setting->id, text, t);
     if (row->owner == PROXY)
@@ -562,10 +564,10 @@ static struct config *config_new(struct fronts *fronts) {
         settings_add(c->settings, fronts->all[i].front->rows, i);
     settings_add(c->settings, own_rows, OWN);
     settings_add(c->settings, default_rows(), DEFAULTS);
-    settings_add(c->settings, legacy_default_rows, DEFAULTS);
     settings_add(c->settings, alert_rows, ALERTS);
     settings_add(c->settings, proxy_rows, PROXY);
     settings_add(c->settings, cluster_rows, CLUSTER);
+    settings_add(c->settings, removed_rows, REMOVED);
     return c;
 }
 
@@ -621,7 +623,7 @@ void config_print(const struct config *c) {
     for (size_t i = 0; i < s->row_count; i++) {
         const struct settings_row *row = &s->rows[i];
         const struct given *g = settings_next(s, row, NULL);
-        if (row->setting->traits & SETTING_OPTION_ONLY)
+        if (row->setting->traits & SETTING_OPTION_ONLY || row->setting->help == NULL)
             continue;
         if (g == NULL)
             buf_printf(&line, "# %s = %s\n", row->setting->name,

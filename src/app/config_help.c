@@ -10,8 +10,8 @@ static const struct group {
     const char *patterns[12];
 } groups[] = {
     {"Basics", {"config", "data", "require-data", "durability", "check", "help"}},
-    {"Defaults for all queues", {"default.*", "protect", "objectives-default"}},
-    {"Alerts", {"pager", "chat", "heartbeat", "backup-interval", "desk-url", "alerts-*"}},
+    {"Defaults for all queues", {"default.*"}},
+    {"Alerts", {"pager", "chat", "heartbeat", "backup-interval", "desk-url", "alerts-private"}},
     {"HTTP and access", {"http", "http-names", "token*", "tls-*", "insecure"}},
     {"Single sign-on", {"sso-*"}},
     {"RabbitMQ and Service Bus clients", {"amqp*", "servicebus-*"}},

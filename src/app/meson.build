@@ -23,6 +23,7 @@ core_sources += files(
   'proxy_settings.c',
   'recover.c',
   'reload.c',
+  'removed_settings.c',
   'repair_files.c',
   'resources.c',
   'restore.c',

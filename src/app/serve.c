@@ -307,10 +307,8 @@ static void report_data_directory(const struct serve *v) {
 
 static void suggest_init(const struct config *c) {
     const struct alerts_settings *a = &c->alerts;
-    if (!c->defaults.values.protects && a->receivers[RECEIVER_PAGER].n +
-                                                a->receivers[RECEIVER_CHAT].n + a->defaults.n +
-                                                a->server.n ==
-                                            0)
+    if (!c->defaults.values.protects &&
+        a->receivers[RECEIVER_PAGER].n + a->receivers[RECEIVER_CHAT].n == 0)
         log_info(
             "this server protects no queue by default and has no pager or chat: `nixie init DIR` sets up the recommended configuration");
 }

@@ -14,7 +14,7 @@
 enum { TAG_DIGITS = 8, CERTIFICATE = 0 };
 
 static uint64_t hash_built_in(const struct setting *setting) {
-    if (strcmp(setting->name, "default.retry_rejected") == 0) /* as release 0.11 describes it */
+    if (strcmp(setting->name, "default.retry_rejected") == 0) /* as on a node of release 0.11 */
         return hash64(span_str("as protect"), 0);
     return setting->otherwise != NULL ? hash64(span_str(setting->otherwise), 0) : 0;
 }
@@ -68,11 +68,17 @@ static uint64_t hash_alerts_private(const struct config *c) {
     return c->alerts.allows_private;
 }
 
+/* What a node of release 0.11 has without that setting. */
+static uint64_t hash_removed(const struct config *c) {
+    (void)c;
+    return hash64(span_str("none"), 0);
+}
+
 static uint64_t hash_protect(const struct config *c) {
     return c->defaults.values.protects;
 }
 
-/* Release 0.10 hashes these in this order. */
+/* Their order is a part of the hash. */
 static const char *const first_defaults[] = {"default.max_retries",
                                              "default.retry_rejected",
                                              "default.backoff.kind",
@@ -156,7 +162,7 @@ static const struct {
     {"push", NULL},
     {"push-allow", NULL},
     {"pubsub-project", NULL},
-    {"alerts-default", NULL},
+    {"alerts-default", hash_removed},
     {"sso-grant", NULL},
     {"sso-secret-file", hash_sso_secret},
     {"ambient-credentials", NULL},
@@ -169,8 +175,8 @@ static const struct {
     {"sso-user-grant", NULL},
     {"sso-groups-separator", NULL},
     {"protect", hash_protect},
-    {"objectives-default", NULL},
-    {"alerts-server", NULL},
+    {"objectives-default", hash_removed},
+    {"alerts-server", hash_removed},
     {"default.*", hash_defaults},
     {"pager", NULL},
     {"chat", NULL},
@@ -194,8 +200,9 @@ static size_t position_of(const char *name) {
 static size_t count_comparable_with_0_11(const struct config *c) {
     if (c->token != NULL && hash_text(c, "trust-loopback") == 0)
         return position_of("trust-loopback");
-    const bool omits_default = default_settings_omit_objective(c->settings) ||
-                               hash_text(c, "default.final_rejections") == 0;
+    const bool omits_default =
+        default_settings_omit_objective(c->settings) ||
+        hash_text(c, "default.final_rejections") != hash64(span_str("true"), 0);
     return omits_default ? position_of("default.*") : SHARED_COUNT;
 }
 

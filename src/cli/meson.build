@@ -112,7 +112,6 @@ core_sources += files(
   'policy/planned_targets.c',
   'policy/policy_file.c',
   'policy/policy_help.c',
-  'policy/policy_warnings.c',
   'policy/queue_tables.c',
   'policy/removals.c',
   'policy/setting_names.c',

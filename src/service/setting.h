@@ -25,7 +25,7 @@ struct setting {
     int id;                   /* of whoever brings it */
     unsigned traits;          /* of enum setting_trait */
     const char *otherwise;    /* what holds without it, for people; NULL: nothing to say */
-    const char *help;         /* NULL: it is accepted, but listed nowhere */
+    const char *help;         /* NULL: it is listed nowhere */
     /* Another setting that says the same in another way: the later of both holds, or both together when
      * they are repeated. NULL: none. */
     const char *same_as;

@@ -73,7 +73,8 @@ static const struct setting *nearest_setting(const struct settings *s, struct sp
     for (size_t i = 0; i < s->row_count; i++) {
         for (size_t k = 0; s->rows[i].setting->name[k] != '\0'; k++)
             names[i][k] = fold_separator(s->rows[i].setting->name[k]);
-        guess_add(&guess, names[i]);
+        if (s->rows[i].setting->help != NULL)
+            guess_add(&guess, names[i]);
     }
     if (row == NULL && guess_best(&guess) != NULL)
         row = settings_find(s, guess_best(&guess));

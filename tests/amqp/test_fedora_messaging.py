@@ -22,7 +22,7 @@ RESTARTS_MAX = 8
 
 def test_one_bad_message_does_not_stop_a_protected_queue(start, tmp_path):
     program = sdk.python(pathlib.Path(__file__).parent / "fedora_messaging")
-    server = start("--protect", amqp="127.0.0.1:0", test_clock=False)
+    server = start("--default.protect=true", amqp="127.0.0.1:0", test_clock=False)
     (tmp_path / "config.toml").write_text(CONFIG.format(port=server.amqp_port))
     options = {"cwd": tmp_path, "env": environment({"FEDORA_MESSAGING_CONF": str(tmp_path / "config.toml")})}
     with contextlib.closing(Client(server)) as client:

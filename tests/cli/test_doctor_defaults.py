@@ -38,9 +38,8 @@ def test_entries_keep_severities_and_details_apart(fake):
 
 
 def test_default_alerts_resolve_the_findings_of_a_webhook(start, tmp_path):
-    alerts = [{"kind": "breaker_opened", "url": "http://127.0.0.1:1/alerts"}]
-    for flags, expected in ([], {"D11", "D71"}), (["--alerts-default", json.dumps(alerts)], {"D21"}):
-        server = start("--push-allow", "127.0.0.1", "--alerts-private", *flags)
+    for flags, expected in ([], {"D11", "D71"}), (["--chat", "json:http://127.0.0.1:1/alerts"], {"D21"}):
+        server = start("--push-allow", "127.0.0.1", *flags)
         cli = Cli(f"http://{server.host}:{server.port}", tmp_path)
         cli.policy(push={"url": "http://127.0.0.1:1/hook"})
         assert {json.loads(line)["code"] for line in cli.run("doctor", cli.queue).stdout.splitlines()} == expected

@@ -101,7 +101,6 @@ def test_a_rule_that_releases_during_an_outage_gets_no_limit(site):
 
 @pytest.mark.parametrize(("flags", "policy", "is_reported"), [
     ([], {"owner": "ann"}, True),
-    (["--alerts-private", "--alerts-server", '[{"url": "http://127.0.0.1:9/"}]'], {"owner": "ann"}, True),
     (["--chat", RECEIVER], {"owner": "ann"}, False),
     (["--alerts-private"], {"owner": "ann", "alerts": [{"kind": "unhealthy", "url": "http://127.0.0.1:9/"}]}, False),
     ([], {}, True),

@@ -54,12 +54,6 @@ def test_a_setting_of_the_server(tmp_path, way, name, typed, example):
     assert refused_then_accepted(lambda value: check_setting(tmp_path, way, name, value), typed) == example
 
 
-def test_a_member_of_the_older_objectives_default(tmp_path):
-    def attempt(value):
-        return check_setting(tmp_path, "file", "objectives-default", f'{{"finish_seconds": "{value}"}}')
-    assert refused_then_accepted(attempt, "2 hours") == "2h"
-
-
 def test_every_typed_setting_of_the_server(tmp_path):
     names = re.findall(r"^ +--(\S+) (?:SECONDS|BYTES|SHARE|PERCENT)\s", run("serve", "--help").stdout, re.MULTILINE)
     assert len(names) > 20

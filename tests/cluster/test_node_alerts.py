@@ -1,4 +1,4 @@
-"""The leader reports the problems of other nodes to the receivers of alerts-server."""
+"""The leader reports the problems of other nodes to its pager."""
 import json
 
 from lib.alerting import bodies, server_pager
@@ -31,15 +31,15 @@ def test_a_missing_node_pages_once_across_a_failover(new_cluster):
 
 def test_the_leader_reports_damage_on_a_standby_and_its_different_receivers(new_cluster, tmp_path):
     with Endpoint(200) as endpoint:
-        cluster = new_cluster("--alerts-private", "--scrub-interval", "1", *server_pager(endpoint))
+        cluster = new_cluster("--scrub-interval", "1", *server_pager(endpoint))
         cluster.init()
         cluster.start()
         client, disk = Client(cluster.leader(), timeout=90), BadDisk(tmp_path)
         standby = next(node for node in cluster.nodes if node is not cluster.leader())
         standby.stop()
-        standby.flags += ["--alerts-server", "[]"]
+        standby.flags += ["--pager", ""]
         standby.start(env=disk.env)
-        eventually(lambda: any(f["code"] == "D54" and f["fact"].endswith(": alerts-server") for f in client.get("/doctor").json["findings"]))
+        eventually(lambda: any(f["code"] == "D54" and f["fact"].endswith(": pager") for f in client.get("/doctor").json["findings"]))
         client.queue("orders").enqueue("NEEDLE")
         disk.lose("NEEDLE")
         alert = json.loads(endpoint.take().body)

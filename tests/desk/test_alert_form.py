@@ -1,13 +1,10 @@
 """The console's alert form, against a local receiver."""
-import json
-
 from lib.webhooks import Endpoint
 
 
 def test_alert_form(browser, serve):
     with Endpoint(status=200) as endpoint:
-        default = [{"kind": "rate", "format": "teams", "url": endpoint.url + "/default"}]
-        client = serve("--alerts-private", "--alerts-default", json.dumps(default))
+        client = serve("--pager", f"teams:{endpoint.url}/default")
         browser.run("alerts.alertForm", client, receiver=endpoint.url, setStatus=lambda status: setattr(endpoint, "status", status),
                     paths=lambda: [request.path for request in endpoint.received])
 

@@ -34,8 +34,3 @@ def test_with_the_recommended_settings(run_scenario, scenario):
 @pytest.mark.parametrize("scenario", scenarios("server_defaults"))
 def test_with_more_defaults(run_scenario, scenario):
     run_scenario(scenario, MORE_DEFAULTS)
-
-
-@pytest.mark.parametrize("scenario", scenarios("legacy_objectives"))
-def test_with_the_older_default_objectives(browser, serve, scenario):
-    browser.run(scenario, serve("--outbound", "off", "--objectives-default", '{"finish_seconds": 3600, "dead_share": 0.05}'))

@@ -138,7 +138,7 @@ class Simulation:
 
 def simulate(folder, protocol, incident, attempts, seed, protects=True, kind=Simulation):
     """Returns the figures that exceed their limits."""
-    flags = ["--durability", "none", *(["--protect"] if protects else [])]
+    flags = ["--durability", "none", *(["--default.protect=true"] if protects else [])]
     with Server(folder / "data", *flags, amqp="127.0.0.1:0" if protocol == "amqp" else "off") as server, contextlib.ExitStack() as stack:
         client = stack.enter_context(contextlib.closing(Client(server, timeout=120)))
         client.get("/queues", now=at(0))

@@ -37,8 +37,8 @@ def receiver_reports(endpoint: Endpoint) -> list[str]:
 
 
 class Timeline:
-    def __init__(self, server: Server, **client_options: Any) -> None:
-        self.server, self.seconds, self.client_options = server, 0, client_options
+    def __init__(self, server: Server, seconds: int = 0, **client_options: Any) -> None:
+        self.server, self.seconds, self.client_options = server, seconds, client_options
         self.client = Client(server, **client_options)
         self.wait(0)
 

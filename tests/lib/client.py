@@ -189,7 +189,7 @@ def check_queue(q):
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
             "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols",
             "attention", "dead_letters_by_reason", "dead_letters_in_flight",
-            "throttled", "default_alerts", "server_receivers", "warnings", "protected", "slowdown",
+            "throttled", "default_alerts", "server_receivers", "protected", "slowdown",
             "role", "role_reason", "retrying", "scheduled", "suspended", "failing_causes", "health", "objectives", "declared",
             "unseen_failures", "unseen_failures_dismissed", "server_defaults", "dropped_total"} | {"policy"}, q
     check_amqp(q["amqp"])

@@ -45,8 +45,7 @@ def servers(folder):
     return {"plain": [],
             "nixie init": [f"--{name}={value}" for name, value in recommended_settings(folder / "init").items() if name.startswith("default.")],
             "all defaults": default_flags(ALL_DEFAULTS),
-            "defaults that are off": default_flags({"protect": "false", "outage_share": "30%", "objectives.finish_seconds": "off"}),
-            "older settings": ["--protect", "--objectives-default", '{"finish_seconds": 600, "dead_share": 0}']}
+            "defaults that are off": default_flags({"protect": "false", "outage_share": "30%", "objectives.finish_seconds": "off"})}
 
 
 def effective_lines(node, name):

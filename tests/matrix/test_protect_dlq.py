@@ -26,10 +26,10 @@ def dead_letter(_worker, _queue, delivery):
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    """A server without `--protect`, and one with it."""
+    """A server without `default.protect`, and one with it."""
     with contextlib.ExitStack() as stack:
         nodes = []
-        for flags in [], ["--protect"]:
+        for flags in [], ["--default.protect=true"]:
             server = Server(tmp_path_factory.mktemp("dlq") / "data", "--durability", "none", "--idle-timeout", "3600", *flags,
                             amqp="127.0.0.1:0")
             nodes.append(Node(stack.enter_context(server)))

@@ -7,11 +7,14 @@ import threading
 
 import pytest
 
+from lib.alerting import Timeline, bodies, receiver
 from lib.client import Client
 from lib.cluster import wait_until
 from lib.cluster_site import Site, assert_nodes_agree, differing
 from lib.kafka_client import unique
+from lib.observe import eventually
 from lib.server import NIXIE, Server, environment
+from lib.webhooks import Endpoint
 
 from .cluster_data import flags, url, wait_until_leading
 from .conftest import PREVIOUS, Released, build
@@ -159,3 +162,40 @@ def test_a_queue_with_final_rejections_can_still_be_changed(value, tmp_path):
         client = Client(new)
         for reply in client.get("/queues/orders"), client.patch("/queues/orders", {"owner": "ann"}):
             assert {name: reply.json["policy"].get(name) for name in policy} == policy | {"final_rejections": None}
+
+
+@pytest.mark.parametrize("is_delivered", [True, False], ids=["delivered", "waiting"])
+@pytest.mark.parametrize("kind", ["objective", "unhealthy", "waiting"])
+def test_a_page_of_the_removed_settings_is_continued_or_replaced(kind, is_delivered, tmp_path):
+    with Endpoint(202) as endpoint:
+        pager = receiver(endpoint, "pagerduty")
+        removed = ["--alerts-private", "--alerts-default", json.dumps([{**pager, "kind": kind}]), "--alerts-server", json.dumps([pager]),
+                   "--objectives-default", '{"finish_seconds": 3600}', "--outbound", "on" if is_delivered else "off"]
+        with Released(build(PREVIOUS) / "build/nixie", tmp_path / "data", *removed) as old:
+            line = Timeline(old)
+            line.client.queue("orders").enqueue()
+            log = line.client.get("/backup").json
+            line.client.post("/backup", {"log_id": log["log_id"], "at_ms": log["at_ms"], "follow": True, "follower": "vault"})
+            line.wait(*[600] * 7)
+            eventually(lambda: [m["status"] for m in line.alerts()] == ["succeeded" if is_delivered else "pending"] * 2)
+            keys = {m["headers"]["queue"]: "nixie-" + m["headers"]["incident"] for m in line.alerts()}
+
+        with Server(tmp_path / "data", "--pager", json.dumps(pager)) as new:
+            def open_keys():
+                eventually(lambda: all(m["status"] in ("succeeded", "dead") for m in line.alerts()))
+                last = {body["dedup_key"]: body["event_action"] for body in bodies(endpoint)}
+                return {key for key, action in last.items() if action == "trigger"}
+
+            line = Timeline(new, seconds=line.seconds)
+            line.wait(1, 60, 60)
+            if kind == "objective":
+                assert open_keys() == set(keys.values()) and len(endpoint.received) == 2
+            else:  # the objective's page takes over
+                assert len(open_keys()) == 2 and open_keys() & set(keys.values()) == {keys[""]}
+                assert f"its alert {kind} is gone: check the queue orders" in new.stderr()
+
+            queue = line.client.queue("orders")
+            queue.succeed(queue.claim())
+            assert line.client.delete("/backup/followers/vault").status < 300
+            line.wait(1, 60, 600)
+            assert open_keys() == set()

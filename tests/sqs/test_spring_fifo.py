@@ -88,7 +88,7 @@ def classpath(tmp_path_factory):
 
 @pytest.mark.parametrize("outage_seconds, keeps_alive", [(90, True), (180, True), (180, False)])
 def test_batches_resume_no_later_than_single_receives(outage_seconds, keeps_alive, classpath, start, tmp_path):
-    server = start("--protect")
+    server = start("--default.protect=true")
     nixie, sqs, groups = Client(server, now=at(0)), Raw(server, "json"), random.Random(1)
     nixie.get("/queues")
     for name in QUEUES:

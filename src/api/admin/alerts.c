@@ -39,7 +39,7 @@ static void put_results(const struct tested_receiver *receivers, size_t count,
         has_succeeded &= r->page.state == STEP_ACCEPTED &&
                          (r->recovery.state == STEP_ACCEPTED || r->recovery.state == STEP_HELD);
         json_begin(w, '{');
-        view_str(w, "setting", r->setting);
+        view_str(w, "setting", receiver_role_name(r->role));
         view_str(w, "format", alert_format_name(r->alert.format));
         put_step(w, "page", &r->page);
         put_step(w, "recovery", &r->recovery);

@@ -9,18 +9,18 @@
 
 #include <stdlib.h>
 
-static void put_receiver(const char *setting, const struct json *alerts, int role,
-                         bool sends_all_to_chat, struct json_writer *w) {
+static void put_receiver(enum receiver_role role, const struct json *alerts, bool sends_all_to_chat,
+                         struct json_writer *w) {
     uint32_t kinds = 0;
     for (size_t i = 0; i < json_count(alerts); i++) {
         const int kind = alert_kind_parse(member_text(json_at(alerts, i), "kind"));
-        if (role < 0 || (int)receiver_role_of((enum alert_kind)kind, sends_all_to_chat) == role)
+        if (receiver_role_of((enum alert_kind)kind, sends_all_to_chat) == role)
             kinds |= UINT32_C(1) << kind;
     }
     if (kinds == 0)
         return;
     json_begin(w, '{');
-    view_str(w, "setting", setting);
+    view_str(w, "setting", receiver_role_name(role));
     json_name(w, "kinds");
     json_begin(w, '[');
     for (enum alert_kind kind = 0; kind < ALERT_KIND_COUNT; kind++) {
@@ -42,10 +42,8 @@ void view_inherited_alerts(const struct inherited_alerts *alerts, struct json_wr
     struct json *parsed = json_parse_stored(alerts->text);
     json_name(w, "server_receivers");
     json_begin(w, '[');
-    if (alerts->is_replaceable)
-        put_receiver("alerts-default", parsed, -1, false, w);
-    for (enum receiver_role role = 0; !alerts->is_replaceable && role < RECEIVER_ROLES; role++)
-        put_receiver(receiver_role_name(role), parsed, (int)role, alerts->sends_all_to_chat, w);
+    for (enum receiver_role role = 0; role < RECEIVER_ROLES; role++)
+        put_receiver(role, parsed, alerts->sends_all_to_chat, w);
     json_end(w, ']');
     json_free(parsed);
 }

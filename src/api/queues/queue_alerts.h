@@ -5,7 +5,6 @@
 
 struct inherited_alerts {
     struct span text;       /* alerts_inherited_by */
-    bool is_replaceable;    /* alerts_default_is_replaceable */
     bool sends_all_to_chat; /* alerts_go_to_chat */
 };
 

@@ -184,60 +184,9 @@ static enum err declare(struct call *c, const struct update *u) {
     return err == OK ? engine_queue_declare(e, c->now, &u->declaration, &is_created) : err;
 }
 
-static void add_warning(struct json_writer *w, const char *code, const char *message) {
-    json_begin(w, '{');
-    view_str(w, "code", code);
-    view_str(w, "message", message);
-    json_end(w, '}');
-}
-
-/* Which of the older server defaults cover a queue. Its own setting replaces each of them as a whole. */
-struct covering_defaults {
-    bool alerts, objectives;
-};
-
-static struct covering_defaults covering_defaults_of(struct call *c) {
-    const struct current q = current_of(c);
-    return (struct covering_defaults){.alerts = alerts_default_is_replaceable(c->service->alerts) &&
-                                                !span_equal_str(c->queue, ALERTS_QUEUE) &&
-                                                (!q.exists || q.view.texts->alerts.n == 0),
-                                      .objectives =
-                                          !q.exists || q.view.effective->objectives.inherited != 0};
-}
-
-/* `{}` and `off` drop a default on purpose. */
-static bool omits_default_objective(const struct effective_policy *p) {
-    const struct objectives *own = &p->objectives, *defaults = &p->defaults->values.objectives;
-    return defaults->is_legacy_default && objectives_are_set(own) &&
-           (objectives_set(defaults) & ~objectives_set(own) & ~(unsigned)own->declined) != 0;
-}
-
-/* Appends a JSON array of warnings about the change that was just made, or nothing. */
-static void write_warnings(struct call *c, struct covering_defaults before, struct buf *out) {
-    const struct current q = current_of(c);
-    struct json_writer w;
-    json_writer_init(&w, out);
-    json_begin(&w, '[');
-    const size_t empty_bytes = out->n;
-    if (before.alerts && q.view.texts->alerts.n > strlen("[]"))
-        add_warning(&w, "default_alerts_dropped",
-                    "its own alerts replace all of the server's default alerts (alerts-default); "
-                    "with the settings pager and chat, they would add to them");
-    if (before.objectives && omits_default_objective(q.view.effective))
-        add_warning(
-            &w, "default_objectives_dropped",
-            "its own objectives replace all of the server's default objectives (objectives-default); "
-            "with the settings default.objectives.NAME, they would add to them");
-    if (out->n == empty_bytes)
-        buf_clear(out);
-    else
-        json_end(&w, ']');
-}
-
 static enum err write_update(struct call *c, const struct update *u,
                              const struct queue_config *config) {
     bool is_created = false;
-    const struct covering_defaults before = covering_defaults_of(c);
     enum err e =
         engine_queue_configure(call_engine(c), c->now, c->queue, config, &u->act, &is_created);
     if (e == OK)
@@ -246,14 +195,9 @@ static enum err write_update(struct call *c, const struct update *u,
         push_refresh(c->service->push, c->queue);
     if (e == OK && u->declares)
         e = declare(c, u);
-    if (e != OK)
-        return e;
-    struct buf warnings = {.max = SIZE_MAX};
-    write_warnings(c, before, &warnings);
-    reply_queue_with(c, is_created ? 201 : 200,
-                     (struct queue_options){.warnings = buf_span(&warnings)});
-    buf_release(&warnings);
-    return OK;
+    if (e == OK)
+        reply_queue(c, is_created ? 201 : 200);
+    return e;
 }
 
 static void refuse_order_change(struct call *c) {

@@ -66,7 +66,6 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .failing_causes = options.with_failing ? engine_failing_causes(s->engine, now, q->name) : 0,
         .amqp = has_amqp ? &amqp : NULL,
         .has_no_policy = options.has_no_policy,
-        .warnings = options.warnings,
     };
     struct objective_view objectives;
     if (options.with_objectives || objectives_are_set(&q->effective->objectives)) {
@@ -76,10 +75,8 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     history_deaths(s->history, now, q->name, more.deaths);
     struct buf inherited_alerts = {.max = SIZE_MAX};
     alerts_inherited_by(s->alerts, q, &inherited_alerts);
-    more.inherited_alerts =
-        (struct inherited_alerts){.text = buf_span(&inherited_alerts),
-                                  .is_replaceable = alerts_default_is_replaceable(s->alerts),
-                                  .sends_all_to_chat = alerts_go_to_chat(s->alerts, q)};
+    more.inherited_alerts = (struct inherited_alerts){
+        .text = buf_span(&inherited_alerts), .sends_all_to_chat = alerts_go_to_chat(s->alerts, q)};
     struct buf storage;
     const struct policy_texts texts = visible_texts(s, p, q, &storage);
     struct queue_view visible = *q;
@@ -94,7 +91,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     buf_release(&inherited_alerts);
 }
 
-void reply_queue_with(struct call *c, unsigned status, struct queue_options options) {
+void reply_queue(struct call *c, unsigned status) {
     struct queue_view q;
     enum err e = engine_queue(call_engine(c), c->queue, &q);
     if (e != OK) {
@@ -111,12 +108,8 @@ void reply_queue_with(struct call *c, unsigned status, struct queue_options opti
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_whole_queue(c->service, &c->principal, c->now, &q, options, &w);
+    view_whole_queue(c->service, &c->principal, c->now, &q, (struct queue_options){0}, &w);
     buf_release(&storage);
-}
-
-void reply_queue(struct call *c, unsigned status) {
-    reply_queue_with(c, status, (struct queue_options){0});
 }
 
 void handle_queue(struct call *c) {

@@ -13,6 +13,7 @@
 #include "app/init/system.h"
 #include "app/preflight.h"
 #include "app/reload.h"
+#include "app/removed_settings.h"
 #include "app/serve.h"
 #include "app/switchover.h"
 #include "base/help_text.h"
@@ -305,10 +306,24 @@ static bool check_syntax(const struct init *n) {
            init_fail("%s:%u: the line %s", n->setup.config, file.line, file.trouble);
 }
 
+static bool check_removed_settings(const struct init *n) {
+    for (const struct setting *row = removed_rows; row->name != NULL; row++) {
+        struct settings_line line;
+        if (!lines_find(buf_span(&n->existing), row->name, &line))
+            continue;
+        char value[PATH_MAX] = "true";
+        struct trouble t;
+        (void)read_setting(n, row->name, value);
+        if (!removed_setting_check(row, value, &t))
+            return init_fail("%s:%u: %s: %s", n->setup.config, line.line, row->name, t.text);
+    }
+    return true;
+}
+
 static bool plan_existing(struct init *n) {
     struct setup *s = &n->setup;
     char token[PATH_MAX];
-    if (!check_syntax(n))
+    if (!check_syntax(n) || !check_removed_settings(n))
         return false;
     n->needs_token = read_setting(n, "token-file", token)
                          ? strcmp(token, s->token) == 0

@@ -6,15 +6,12 @@
 #include <assert.h>
 
 #define LINES_MAX 32
-#define REPLACED_MAX 2
 
 struct line {
     const char *name, *comment;
-    const char *value;   /* NULL or empty: the line is not active */
-    const char *example; /* shown as a comment while it is not active; NULL omits the line */
-    const char
-        *replaces[REPLACED_MAX]; /* older settings, which the server refuses beside this one */
-    const char *alternative;     /* a setting that serves as well */
+    const char *value;       /* NULL or empty: the line is not active */
+    const char *example;     /* shown as a comment while it is not active; NULL omits the line */
+    const char *alternative; /* a setting that serves as well */
 };
 
 struct lines {
@@ -59,7 +56,6 @@ static void recommend_server(const struct setup *s, struct lines *ret) {
          .comment = "Alerts link to the web console at this address."},
         {.name = "default.protect",
          .value = "true",
-         .replaces = {"protect"},
          .comment = "During an outage, retries wait instead of using up their attempts."},
         {.name = "default.max_retries",
          .value = "8",
@@ -103,12 +99,10 @@ static void recommend_alerts(const struct setup *s, struct lines *ret) {
         {.name = "pager",
          .value = s->pager,
          .example = "pagerduty:KEY",
-         .replaces = {"alerts-default", "alerts-server"},
          .comment = "Receives missed objectives and the server's own problems."},
         {.name = "chat",
          .value = s->chat,
          .example = "slack:URL",
-         .replaces = {"alerts-default", "alerts-server"},
          .comment =
              "Receives earlier warnings, new causes of failure and the server's own problems."},
         {.name = "heartbeat",
@@ -195,27 +189,13 @@ bool lines_write(const struct setup *s, struct buf *out) {
     return true;
 }
 
-static void write_replaced(const struct line *l, struct span existing, struct buf *out) {
-    struct settings_line old;
-    for (size_t i = 0; i < REPLACED_MAX; i++) {
-        if (lines_find(existing, l->replaces[i], &old))
-            buf_printf(out, "# Replaces %s on line %u: %s, and delete that line.\n", l->replaces[i],
-                       old.line,
-                       is_active(l) ? "carry over your own values"
-                                    : "write your receiver below, remove the #");
-    }
-}
-
 bool lines_write_missing(const struct setup *s, struct span existing, struct buf *out) {
     const struct lines lines = recommend(s);
     for (const struct line *l = lines.items; l->name != NULL; l++) {
-        const bool is_due = is_active(l) || lines_find(existing, l->replaces[0], NULL) ||
-                            lines_find(existing, l->replaces[1], NULL);
-        if (!is_due || lines_find(existing, l->name, NULL) ||
+        if (!is_active(l) || lines_find(existing, l->name, NULL) ||
             lines_find(existing, l->alternative, NULL))
             continue;
         buf_printf(out, "\n# %s\n", l->comment);
-        write_replaced(l, existing, out);
         if (!write_setting(l, out))
             return false;
     }

@@ -7,7 +7,7 @@
 
 /* Appends a whole file. False, after printing the error, if a value cannot be written in it. */
 bool lines_write(const struct setup *s, struct buf *out) MUST_CHECK;
-/* Appends the lines that the file `existing` lacks, each with the older lines that it replaces. */
+/* Appends the lines that the file `existing` lacks. */
 bool lines_write_missing(const struct setup *s, struct span existing, struct buf *out) MUST_CHECK;
 
 /* Finds a setting in the text of a file. `ret` may be NULL. */

@@ -132,8 +132,6 @@ void next_steps_print_existing(const struct setup *s, const char *program, struc
     print_if_different(existing, "kafka-properties", "kafka-properties", s->kafka_properties);
     if (!lines_find(existing, "backup-interval", NULL))
         print_backup_note(s);
-    if (s->pager == NULL && !lines_find(existing, "pager", NULL) &&
-        !lines_find(existing, "alerts-default", NULL) &&
-        !lines_find(existing, "alerts-server", NULL))
+    if (s->pager == NULL && !lines_find(existing, "pager", NULL))
         print_no_pager(s);
 }

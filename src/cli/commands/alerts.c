@@ -91,7 +91,7 @@ const struct command alerts_command = {
     .summary = "Send a test page and its recovery to the server's receivers",
     .usage = "test [options]",
     .help =
-        "The receivers are those of pager and chat, or of alerts-default and alerts-server, but not a queue's own. The page is a real one,\n"
+        "The receivers are those of pager and chat, but not a queue's own. The page is a real one,\n"
         "so it may notify the person on call. The heartbeat is called too. Exits 0 only if there is a receiver, and every call\n"
         "is accepted. With --hold, the command does not wait for the recoveries.\n",
     .examples = "  nixie alerts test\n"

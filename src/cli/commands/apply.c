@@ -9,7 +9,6 @@
 #include "cli/policy/masked_values.h"
 #include "cli/policy/planned_targets.h"
 #include "cli/policy/policy_file.h"
-#include "cli/policy/policy_warnings.h"
 #include "cli/policy/queue_tables.h"
 #include "cli/policy/removals.h"
 #include "cli/policy/schedule_pauses.h"
@@ -401,7 +400,6 @@ static int report_conflict(const struct apply *a, const struct policy_entry *e, 
 
 static bool is_accepted(struct apply *a, const struct policy_entry *e, enum err *ret_conflict) {
     put(a, a->remote, e, a->is_dry_run);
-    policy_warnings_print(a->cli, a->remote->reply);
     return a->is_dry_run ? planned_targets_accept(a->remote, &a->file, e, ret_conflict)
                          : remote_is_success(a->remote);
 }

@@ -5,7 +5,6 @@
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
-#include "cli/policy/policy_warnings.h"
 #include "cli/policy/queue_tables.h"
 #include "cli/policy/removals.h"
 #include "cli/policy/setting_names.h"
@@ -362,10 +361,8 @@ static int run_queues(struct cli *cli, char **args) {
         code = delete (r, queue, given.is_discarding, given.is_sure, given.fence);
     else
         code = is_changing ? change(r, queue) : get(r, queue);
-    if (code < 0 && is_changing) {
-        policy_warnings_print(cli, r->reply);
+    if (code < 0 && is_changing)
         queue_table_check_policy(cli, queue, json_get(r->reply, "policy"));
-    }
     if (code < 0 && given.is_adopting)
         code = adopt(r, queue);
     if (code < 0)

@@ -60,9 +60,9 @@ int queue_details_print(const struct cli *cli, const struct json *queue) {
     const struct json *incidents = member_array(json_get(queue, "health"), "incidents");
     const struct json *receivers = member_array(queue, "server_receivers");
     const bool has_incidents = json_count(incidents) > 0;
-    out_object_without(queue,
-                       (const char *const[]){"server_receivers", "warnings",
-                                             has_incidents ? "health.incidents" : NULL, NULL});
+    out_object_without(
+        queue,
+        (const char *const[]){"server_receivers", has_incidents ? "health.incidents" : NULL, NULL});
     if (json_get(queue, "protected") == NULL)
         out_fact("protected", span_str("false"));
     for (size_t i = 0; i < json_count(receivers); i++)

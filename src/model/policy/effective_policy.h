@@ -64,8 +64,7 @@ enum policy_origin {
     POLICY_FROM_PUBSUB,
     POLICY_FROM_AMQP,
     POLICY_FROM_PATTERN,
-    POLICY_FROM_SERVER,
-    POLICY_FROM_LEGACY_SETTING /* the server's `protect` or `objectives-default` */
+    POLICY_FROM_SERVER
 };
 
 enum compiled_setting {

@@ -23,8 +23,6 @@ struct objectives {
     bool has_dead_share, has_dead_per_hour;
     uint8_t declined,
         inherited; /* bits of enum objective: those that are `off`, and those from the server's defaults */
-    /* They come from `objectives-default`. A queue inherits all of those or none, and they count as its own for its health. */
-    bool is_legacy_default;
 };
 
 static inline bool objectives_limit_deaths(const struct objectives *o) {
@@ -50,7 +48,7 @@ static inline unsigned objectives_set(const struct objectives *o) {
 
 /* Whether an objective replaces the inferred health rules on its subject. A server default only adds to them. */
 static inline bool objective_replaces_rules(const struct objectives *o, enum objective objective) {
-    return objectives_set(o) & objective && (o->is_legacy_default || !(o->inherited & objective));
+    return objectives_set(o) & ~(unsigned)o->inherited & objective;
 }
 
 void objectives_check(const struct json *value, struct field_errors *errors);

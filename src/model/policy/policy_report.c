@@ -178,19 +178,14 @@ static void report_resolved(struct report *r, const struct policy_row *row,
     else
         buf_printf(&r->value, "%.9g", value);
     char path[POLICY_PATH_BYTES];
-    struct reported_setting s = {.name = policy_row_path(row, path)};
-    if (origin == POLICY_FROM_SERVER) {
-        report_inherited(r, path, path);
-        return;
-    }
-    if (origin == POLICY_FROM_LEGACY_SETTING) {
-        s.origin = POLICY_FROM_SERVER;
-        s.source = span_str(row->parent != NULL ? "objectives-default" : "protect");
-    }
-    emit(r, s);
+    const char *name = policy_row_path(row, path);
+    if (origin == POLICY_FROM_SERVER)
+        report_inherited(r, name, name);
+    else
+        emit(r, (struct reported_setting){.name = name});
 }
 
-/* Reports a resolved setting that the queue does not declare, if it has an effect. As released, a legacy setting is no origin here. */
+/* Reports a resolved setting that the queue does not declare, if it has an effect. */
 static void report_if_in_effect(struct report *r, const struct policy_row *row) {
     const struct effective_policy *e = r->from->effective;
     const struct policy_field *f = row->field;
@@ -200,7 +195,7 @@ static void report_if_in_effect(struct report *r, const struct policy_row *row) 
             ? e->protects || (e->base.breaker.is_on && !e->has_webhook_breaker)
             : origin != POLICY_FROM_DEFAULT || policy_resolved_value(e, row) != f->fallback;
     if (is_in_effect && origin != POLICY_FROM_QUEUE)
-        report_resolved(r, row, origin == POLICY_FROM_SERVER ? origin : POLICY_FROM_DEFAULT);
+        report_resolved(r, row, origin);
 }
 
 /* The released list has these two before the others, which are in the order of the table. */

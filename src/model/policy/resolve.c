@@ -118,12 +118,6 @@ static void adjust_death_limits(struct effective_policy *p) {
         policy_use_built_in(p, &o->dead_per_hour);
 }
 
-/* A queue with the member `objectives` inherits nothing from `objectives-default`. */
-static void drop_legacy_objectives(struct effective_policy *p) {
-    for (const struct policy_field *f = objective_fields; f->name != NULL; f++)
-        policy_use_built_in(p, (const char *)p + f->effective.offset);
-}
-
 /* struct objectives is passed on without its policy, so it repeats what the origins say. */
 static void summarize_objectives(struct effective_policy *p) {
     struct objectives *o = &p->objectives;
@@ -151,10 +145,6 @@ void policy_resolve(const struct json *extensions, const struct policy_defaults 
     adjust_protection(p);
     adjust_time_limit(p);
     adjust_death_limits(p);
-    if (json_get(extensions, "objectives") == NULL)
-        p->objectives.is_legacy_default = values->objectives.is_legacy_default;
-    else if (values->objectives.is_legacy_default)
-        drop_legacy_objectives(p);
     summarize_objectives(p);
 }
 
@@ -169,11 +159,4 @@ struct policy_defaults policy_defaults_from_json(const struct json *document,
     resolve_rows(document, POLICY_FROM_SERVER, &no_defaults.values, &d.values);
     summarize_objectives(&d.values);
     return d;
-}
-
-void policy_defaults_add_legacy(struct policy_defaults *d, const struct json *document) {
-    const struct effective_policy newer = d->values;
-    resolve_rows(document, POLICY_FROM_LEGACY_SETTING, &newer, &d->values);
-    summarize_objectives(&d->values);
-    d->values.objectives.is_legacy_default = json_get(document, "objectives") != NULL;
 }

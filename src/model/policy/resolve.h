@@ -19,5 +19,3 @@ enum policy_origin policy_resolved_origin(const struct effective_policy *p,
 /* Reads the server's defaults from a policy document, and adds its errors. Members that are not inherited have no effect. */
 struct policy_defaults policy_defaults_from_json(const struct json *document,
                                                  struct field_errors *errors);
-/* Adds those of the server's settings `protect` and `objectives-default`, from a valid document. */
-void policy_defaults_add_legacy(struct policy_defaults *d, const struct json *document);

@@ -126,22 +126,16 @@ def test_without_a_pager_it_says_that_nothing_will_page(tmp_path: pathlib.Path) 
         assert "Nothing will page" in printed and "No backup is set up" in printed
 
 
-def test_following_the_list_upgrades_an_older_file(tmp_path: pathlib.Path) -> None:
-    conf, receiver = tmp_path / "nixie.conf", '"url": "http://127.0.0.1:9/"'
-    old = ["token = secret", "alerts-private = true", "protect = true", 'objectives-default = {"finish_seconds": 3600}',
-           f'alerts-default = [{{"kind": "objective", {receiver}}}]', f"alerts-server = [{{{receiver}}}]", f"data = {tmp_path}/log"]
+def test_following_the_list_completes_an_existing_file(tmp_path: pathlib.Path) -> None:
+    conf, old = tmp_path / "nixie.conf", ["token = secret", f"data = {tmp_path}/log"]
     conf.write_text("\n".join(old))
     Server(tmp_path / "log", "--config", conf).start().stop()
-    assert "delete that line.\n#pager = pagerduty:KEY\n" in init(tmp_path)
 
     printed = init(tmp_path, *RECEIVERS)
     assert not (tmp_path / "token").exists() and not (tmp_path / "data").exists()
-    replaced = {name: re.findall(r"Replaces (\S+) on line (\d)", comments)
-                for comments, name in re.findall(r"((?:^# .*\n)+)(\S+) = ", printed, re.MULTILINE)}
-    alerts = [("alerts-default", "5"), ("alerts-server", "6")]
-    assert replaced == {"require-data": [], "default.protect": [("protect", "3")], "default.max_retries": [],
-                        "pager": alerts, "chat": alerts}
-    conf.write_text("\n".join([*old[:2], old[6], *re.findall(r"^\S+ = .*", printed, re.MULTILINE)]))
+    added = re.findall(r"^\S+ = .*", printed, re.MULTILINE)
+    assert [line.split()[0] for line in added] == ["require-data", "default.protect", "default.max_retries", "pager", "chat"]
+    conf.write_text("\n".join([*old, *added]))
     runbook.run_commands(*printed_commands(printed))
     assert "No recommended line is missing" in init(tmp_path)
 
@@ -222,8 +216,7 @@ def test_a_failed_write_leaves_nothing(tmp_path: pathlib.Path) -> None:
 
 
 @pytest.mark.parametrize("flags, is_named", [
-    ([], True), (["--protect"], False), (["--default.protect=true"], False), (RECEIVERS[:2], False), (RECEIVERS[2:], False),
-    (["--alerts-private", "--alerts-server", '[{"url": "http://127.0.0.1:9/"}]'], False),
+    ([], True), (["--default.protect=true"], False), (RECEIVERS[:2], False), (RECEIVERS[2:], False),
 ])
 def test_a_server_with_neither_protection_nor_a_receiver_names_init(tmp_path: pathlib.Path, flags: list[str], is_named: bool) -> None:
     with Server(tmp_path / "data", *flags) as server:

@@ -70,8 +70,6 @@ def test_a_misplaced_secret_is_not_printed(conf, arguments):
     ("chat", f'slack:"{URL}', "slack:"),
     ("chat", f"Teams:{URL}", "teams:"),
     ("chat", URL, "json:"),
-    ("alerts-default", f"slack:{URL}", "["),
-    ("alerts-server", f'[{{"url": "{SECRET}"}}]', "["),
 ])
 def test_a_bad_receiver_has_its_line_and_a_valid_example(conf, name, value, start_of_example):
     conf.write_text(f"# receivers\n{name} = {value}\n")
@@ -82,11 +80,10 @@ def test_a_bad_receiver_has_its_line_and_a_valid_example(conf, name, value, star
     assert check(conf).returncode == 0
 
 
-@pytest.mark.parametrize("name, form", [("pager", "{}"), ("alerts-server", "[{}]")])
-def test_a_duration_in_a_receiver_gets_a_number(conf, name, form):
-    text = form.format(f'{{"url": "{URL}", "repeat_seconds": "1 hour"}}')
-    assert refusal(check(conf, f"--{name}", text)).endswith("such as 3600\n")
-    assert check(conf, f"--{name}", text.replace('"1 hour"', "3600")).returncode == 0
+def test_a_duration_in_a_receiver_gets_a_number(conf):
+    text = f'{{"url": "{URL}", "repeat_seconds": "1 hour"}}'
+    assert refusal(check(conf, "--pager", text)).endswith("such as 3600\n")
+    assert check(conf, "--pager", text.replace('"1 hour"', "3600")).returncode == 0
 
 
 def test_init_shows_a_valid_receiver(tmp_path):
@@ -109,7 +106,6 @@ def test_the_place_is_that_of_the_value_in_effect(conf):
 
 
 @pytest.mark.parametrize("lines", [
-    f"chat = slack:{URL}\nalerts-default = []",
     "tls-key = key.pem",
     "tls-key = missing.pem\ntls-cert = missing.pem",
     "segment-bytes = 256K",

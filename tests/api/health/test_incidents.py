@@ -504,7 +504,7 @@ def test_silence_counts_from_the_declaration_and_across_restarts(start):
 
 
 def test_the_default_expects_successes_only_of_work_queues(start):
-    site = Pager(start, *FLAGS, "--objectives-default", '{"success_seconds": "1h"}')
+    site = Pager(start, *FLAGS, "--default.objectives.success_seconds=1h")
     site.client.queue("letters").put(role="dead_letters")
     site.wait(HOUR)
     site.wait(DAY)

@@ -7,7 +7,7 @@ import pytest
 from lib.jobs import Jobs
 from lib.observe import eventually, metric
 from lib.on_call import DAY, DIE, FAIL, FLAGS, HOUR, MINUTE, SUCCEED, OnCall
-from lib.server import refused, run
+from lib.server import run
 from lib.storage import SMALL, compact_past, server_env
 from lib.webhooks import reload
 
@@ -26,34 +26,34 @@ def backoff(seconds):
     (600, "objectives"), ({"finish_seconds": 0}, "objectives.finish_seconds"), ({"finish_seconds": "soon"}, "objectives.finish_seconds"),
     ({"dead_share": 5}, "objectives.dead_share"), ({"dead_share": -0.1}, "objectives.dead_share"), ({"dead": 0}, "objectives.dead"),
 ])
-def test_a_wrong_objective_is_refused_by_name(client, tmp_path, objectives, field):
+def test_a_wrong_objective_is_refused_by_name(client, objectives, field):
     assert client.put("/queues/wrong-objectives", {"objectives": objectives}).json["errors"][0]["field"] == field
-    assert field in refused(tmp_path / "data", "--objectives-default", json.dumps(objectives))[2]
 
 
 def test_durations_and_percentages_are_read_in_the_default_and_by_set(start):
-    site = OnCall(start, *FLAGS, "--objectives-default", '{"finish_seconds": "1h", "dead_share": "2.5%"}')
+    site = OnCall(start, *FLAGS, "--default.objectives.finish_seconds=1h", "--default.objectives.dead_share=2.5%")
     by_default = site.figures()
     env = server_env(site.server)
     assert run("queues", "jobs", "--set", "objectives.finish_seconds=1h", "--set", "objectives.dead_share=2.5%", env=env).returncode == 0
     assert site.queue.info()["policy"]["objectives"] == {"finish_seconds": 3600, "dead_share": 0.025}
-    assert {**site.figures(), "default": True} == by_default
+    assert (by_default["finish_seconds"], by_default["dead_share"]) == (3600, 0.025)
     for wrong in "101%", "%", "5%%":
         assert "dead_share must be" in run("queues", "jobs", "--set", f"objectives.dead_share={wrong}", env=env).stderr
 
 
-def test_the_default_covers_the_work_queues_without_their_own(start, tmp_path):
+def test_a_default_covers_the_work_queues_that_do_not_decline_it(start, tmp_path):
     settings = tmp_path / "nixie.conf"
-    settings.write_text(f"objectives-default = {json.dumps(TEN_MINUTES)}\n")
+    settings.write_text("default.objectives.finish_seconds = 10m\n")
     site = OnCall(start, *FLAGS, "--config", str(settings))
-    policies = {"jobs": {}, "own": {"objectives": NO_DEATHS}, "exempt": {"objectives": {}}, "letters": {"role": "dead_letters"}}
+    policies = {"jobs": {}, "own": {"objectives": NO_DEATHS}, "exempt": {"objectives": {"finish_seconds": "off"}},
+                "letters": {"role": "dead_letters"}}
     for name, policy in policies.items():
         site.client.queue(name).put(**policy)
         site.client.queue(name).enqueue()
     site.wait(600)
-    assert [name for name in policies if site.client.queue(name).info()["health"]["state"] == "stalled"] == ["jobs"]
+    assert [name for name in policies if site.client.queue(name).info()["health"]["state"] == "stalled"] == ["jobs", "own"]
     assert site.figures()["default"] and "objectives" not in site.queue.info()["policy"]
-    reload(site.server, settings, 'objectives-default = {"finish_seconds": 3600}\n')
+    reload(site.server, settings, "default.objectives.finish_seconds = 1h\n")
     assert site.wait(0) == "healthy"
 
 

@@ -84,7 +84,7 @@ def close(connection):
 def open_site(start):
     with contextlib.ExitStack() as stack:
         pager, chat = (stack.enter_context(Endpoint(200)) for _ in range(2))
-        flags = "--default.protect=true", "--objectives-default", '{"dead_share": 0.05}', "--pager", f"json:{pager.url}"
+        flags = "--default.protect=true", "--pager", f"json:{pager.url}"
         yield lambda form="json": Site(start(*flags, "--chat", f"{form}:{chat.url}", amqp="127.0.0.1:0"), stack, pager, chat)
 
 

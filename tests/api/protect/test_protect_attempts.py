@@ -267,7 +267,7 @@ def test_throttled_messages_are_spread_out(world, protect):
     assert ready[0] == 0 and ready[2] == 200 and (40 < ready[1] < 160 if protect else ready[1] == 200)
 
 
-@pytest.mark.parametrize("flags, env", [(["--protect"], {}), ([], {"NIXIE_PROTECT": "true"})])
+@pytest.mark.parametrize("flags, env", [(["--default.protect=true"], {}), ([], {"NIXIE_DEFAULT_PROTECT": "true"})])
 def test_the_server_setting_is_the_default(start, flags, env):
     server = start(*flags, env=env)
     world = World(server)

@@ -200,20 +200,17 @@ def on_call(start, tmp_path, text):
     return OnCall(start, *FLAGS, "--config", str(tmp_path / "nixie.conf"))
 
 
-LEGACY_OBJECTIVES = f"objectives-default = {json.dumps({'finish_seconds': HOUR, 'dead_share': 0.05})}\n"
-
-
-@pytest.mark.parametrize("text, early", [("", "stalled"), (OBJECTIVES, "stalled"), (LEGACY_OBJECTIVES, "healthy")])
-def test_a_default_time_to_finish_keeps_the_rule_for_absent_workers(start, tmp_path, text, early):
+@pytest.mark.parametrize("text", ["", OBJECTIVES])
+def test_a_default_time_to_finish_keeps_the_rule_for_absent_workers(start, tmp_path, text):
     site = on_call(start, tmp_path, text)
     site.send()
-    assert site.wait(20 * MINUTE) == early
+    assert site.wait(20 * MINUTE) == "stalled"
     assert site.wait(41 * MINUTE) == "stalled"
     assert text == "" or site.figures()["missed"] == ["finish_seconds"]
 
 
-@pytest.mark.parametrize("text, state", [("", "failing"), (OBJECTIVES, "failing"), (LEGACY_OBJECTIVES, "healthy")])
-def test_a_default_share_keeps_the_rules_for_a_few_failures(start, tmp_path, text, state):
+@pytest.mark.parametrize("text", ["", OBJECTIVES])
+def test_a_default_share_keeps_the_rules_for_a_few_failures(start, tmp_path, text):
     site = on_call(start, tmp_path, text)
     site.queue.put(max_retries=2, backoff={"kind": "fixed", "base_seconds": 0})
     site.process([SUCCEED] * 5)
@@ -221,7 +218,7 @@ def test_a_default_share_keeps_the_rules_for_a_few_failures(start, tmp_path, tex
         site.process([FAIL])
         site.settle(site.claim(), [DIE])
         site.wait(20)
-    assert site.wait(MINUTE) == state
+    assert site.wait(MINUTE) == "failing"
 
 
 # -- the settings -----------------------------------------------------------------------------------------------------------
@@ -250,11 +247,7 @@ def test_a_default_can_be_an_option_a_variable_or_a_line(tmp_path):
     ("default.max_retrys = 8", "default.max_retrys is not a setting; see nixie serve --help (did you mean default.max_retries?)"),
     ("max_retries = 8", "(did you mean default.max_retries?)"),
     ("pagre = x", "(did you mean pager?)"),
-    ('objectives-default = {"dead_share": 0,}', "the JSON is invalid at column"),
-    ("protect = true\ndefault.protect = true",
-     ":1: protect true: cannot be combined with default.protect. Remove it, and write instead:\n  default.protect = true"),
-    (LEGACY_OBJECTIVES + "default.objectives.success_seconds = 6h",
-     "write instead:\n  default.objectives.finish_seconds = 3600\n  default.objectives.dead_share = 0.05"),
+    ("protcet = true", "protcet is not a setting; see nixie serve --help\n"),
 ])
 def test_a_wrong_default_is_refused_with_its_place(tmp_path, text, message):
     done = check(tmp_path, text + "\n")
@@ -264,29 +257,3 @@ def test_a_wrong_default_is_refused_with_its_place(tmp_path, text, message):
 def test_an_unknown_option_gets_the_nearest_name(tmp_path):
     assert "(did you mean --token-file?)" in refused(tmp_path / "data", "--tokne-file", "x")[2]
     assert "did you mean" not in refused(tmp_path / "data", "--token-file")[2]
-
-
-def test_older_and_newer_settings_for_different_things_work_together(site):
-    s = site("protect = true\ndefault.max_retries = 8\n" + LEGACY_OBJECTIVES)
-    info = s.put("jobs")
-    assert (info["protected"], info["policy"]["max_retries"], info["objectives"]["default"]) == (True, 8, True)
-
-
-@pytest.mark.parametrize("text, own, warns", [
-    (LEGACY_OBJECTIVES, {"success_seconds": 60}, True), (LEGACY_OBJECTIVES, {"dead_share": 0}, True),
-    (LEGACY_OBJECTIVES, {"dead_share": 0, "finish_seconds": 60}, False), (LEGACY_OBJECTIVES, {}, False),
-    (OBJECTIVES, {"success_seconds": 60}, False),
-])
-def test_a_change_that_drops_a_default_objective_says_so(site, text, own, warns):
-    s = site(text)
-    s.put("existing")
-    for name in "existing", "new":
-        codes = [warning["code"] for warning in s.put(name, objectives=own).get("warnings", [])]
-        assert codes == ["default_objectives_dropped"] * warns
-        assert "warnings" not in s.put(name, objectives=own, owner="billing")
-
-
-def test_final_rejections_accepts_only_true():
-    assert run("serve", "--check", "--default.final_rejections=true").returncode == 0
-    refused = run("serve", "--check", "--default.final_rejections=false")
-    assert refused.returncode == 2 and "set retry_rejected on each queue" in refused.stderr

@@ -41,12 +41,6 @@ def test_it_has_each_inherited_member_of_the_backoff(serve):
     assert {name: row for name, row in shown.items() if "backoff" in name} == {"backoff.jitter": ("full", "server", "default.backoff.jitter")}
 
 
-def test_it_names_the_older_settings_as_origins(serve):
-    shown = listed(serve("--protect", "--objectives-default", '{"dead_share": 0}'), "jobs")
-    assert shown["protect"] == (True, "server", "protect")
-    assert shown["objectives.dead_share"] == (0, "server", "objectives-default")
-
-
 def test_the_queue_of_alerts_inherits_protect_but_no_retries_or_time_limit(serve):
     client = serve("--default.protect=true", "--default.max_attempt_seconds=5", "--default.max_retries=9")
     client.queue("nixie.alerts").put()

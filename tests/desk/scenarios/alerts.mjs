@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 
 export async function alertForm(ui, api, { receiver, setStatus, paths }) {
+  const testOwnAlert = () => ui.page.locator('fieldset', { hasText: 'Alert 1' }).getByRole('button', { name: 'Send a test' }).click();
   await api.put('/queues/orders');
   await ui.open('queue/orders');
-  await ui.sees(/Alerts The server's default/);
+  await ui.sees(/Alerts The server's pager/);
   await ui.press('Alerts');
-  await ui.sees(/default applies.*Many messages fail: Microsoft Teams/, 'dialog');
+  await ui.sees(/default applies.*An objective is missed.*Microsoft Teams/, 'dialog');
   await ui.press('Send a test');
   await ui.sees(/accepted the test/, 'dialog');
 
@@ -18,7 +19,7 @@ export async function alertForm(ui, api, { receiver, setStatus, paths }) {
   await ui.fill('For (seconds)', '600');
   await ui.fill('URL', `${receiver}/slack`);
   await setStatus(404);
-  await ui.press('Send a test');
+  await testOwnAlert();
   await ui.sees(/test failed.*404/, 'dialog');
   await setStatus(200);
   await ui.confirm('Save');
@@ -28,7 +29,7 @@ export async function alertForm(ui, api, { receiver, setStatus, paths }) {
   await ui.sees(/Alerts dead_letter/);
   await ui.press('Alerts');
   assert.equal(await ui.field('URL').inputValue(), shown);
-  await ui.press('Send a test');
+  await testOwnAlert();
   await ui.sees(/accepted the test/, 'dialog');
   assert.deepEqual(await paths(), ['/hook/default', '/hook/slack', '/hook/slack']);
   await ui.press('Remove');

@@ -69,7 +69,7 @@ def test_an_incident_follows_its_letters(start, tmp_path, broker):
     def causes_of_incidents(minutes):
         set_clock(minutes)
         return [incident["cause"] for incident in nixie.call("GET", "/queues/orders")["health"].get("incidents", [])]
-    nixie = Collector(lambda *flags, **_: start(*flags), tmp_path, broker, "--objectives-default", '{"dead_per_hour": 1}')
+    nixie = Collector(lambda *flags, **_: start(*flags), tmp_path, broker, "--default.objectives.dead_per_hour=1")
     set_clock(0)
     nixie.add()
     await_catch_up(nixie.server)

@@ -18,7 +18,7 @@ def test_only_the_backlog_of_a_queue_is_old(app, start, tmp_path, connector):
     def deaths_with(letters):
         eventually(lambda: len(nixie.letters()) == letters)
         return nixie.call("GET", "/queues/orders")["objectives"]["dead_last_hour"]
-    nixie = Collector(lambda *flags, **_: start(*flags), tmp_path, app, "--objectives-default", '{"dead_per_hour": 100}')
+    nixie = Collector(lambda *flags, **_: start(*flags), tmp_path, app, "--default.objectives.dead_per_hour=100")
     now = time.strftime(FORM, time.gmtime(time.time() + 20 * 60))
     Client(nixie.server).get("/queues", now=now)
     nixie.add()

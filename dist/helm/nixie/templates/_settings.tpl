@@ -43,7 +43,12 @@
 {{- if not .Values.secrets.token -}}
 {{- $_ := required "secrets.token is required: set secrets.token.existing or secrets.token.files.token" "" -}}
 {{- end -}}
-{{- range list "amqp-user" "sqs-key" "servicebus-key" "pager" "chat" "heartbeat" "alerts-default" "alerts-server" -}}
+{{- $receivers := "pager and chat in secrets.settings" -}}
+{{- range $name, $replacement := dict "protect" "default.protect in settings" "objectives-default" "default.objectives.NAME in settings"
+    "alerts-default" $receivers "alerts-server" $receivers -}}
+{{- if hasKey $settings $name }}{{ fail (printf "settings.%s was removed: set %s instead" $name $replacement) }}{{ end -}}
+{{- end -}}
+{{- range list "amqp-user" "sqs-key" "servicebus-key" "pager" "chat" "heartbeat" -}}
 {{- if hasKey $settings . }}{{ fail (printf "settings.%s would be visible in the command line: put it into secrets.settings" .) }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := $settings -}}

@@ -131,8 +131,7 @@ function ServiceBusFacts({ of: bus }: { of: Schema['ServiceBusQueue'] }) {
 
 type ServerReceiver = NonNullable<Schema['Queue']['server_receivers']>[number];
 
-const describeReceiver = ({ setting, kinds }: ServerReceiver) =>
-  `The server's ${setting === 'alerts-default' ? 'default' : setting} (${kinds.join(', ')})`;
+const describeReceiver = ({ setting, kinds }: ServerReceiver) => `The server's ${setting} (${kinds.join(', ')})`;
 
 export function PolicyCard(props: Props & { receivers: ServerReceiver[]; isProtected: boolean }) {
   const { effective, settings, allSettings, receivers, isProtected } = props;

@@ -198,11 +198,10 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
   const [objectives, setObjectives] = useState(objectivesOf(opened));
   const alerts = rows.map(({ alert }) => alert);
   const settingOf = ({ kind }: Alert) => opened.server_receivers?.find(({ kinds }) => kinds.includes(kind))?.setting;
-  const isReplaceable = opened.server_receivers?.[0].setting === 'alerts-default';
   // For a test, the server numbers the inherited alerts after the saved ones.
   const inherited = (opened.default_alerts ?? [])
     .map((alert, index) => ({ alert, index: index + (opened.policy.alerts?.length ?? 0) }))
-    .filter(({ alert }) => !alerts.some(({ kind }) => isReplaceable || kind === alert.kind));
+    .filter(({ alert }) => !alerts.some(({ kind }) => kind === alert.kind));
   const setRows = (next: typeof rows) => setState({ rows: next, nextKey: nextKey + 1 });
   function submit({ reason, silent }: Values) {
     const changes = mergePatch({ alerts: opened.policy.alerts }, { alerts: alerts.length || silent ? alerts : null });
@@ -228,7 +227,6 @@ export function AlertsDialog({ queue }: { queue: Queue }) {
         </fieldset>
       ))}
       {rows.length === 0 && <p>This queue has no alerts of its own.{inherited.length > 0 && " The server's default applies:"}</p>}
-      {rows.length > 0 && isReplaceable && <Notice>These alerts replace the server's default for this queue.</Notice>}
       {rows.length > 0 && inherited.length > 0 && <p>The queue also has these alerts of the server:</p>}
       {inherited.map(({ alert, index }) => (
         <fieldset key={index} className="alert">

@@ -19,13 +19,8 @@ const FIELDS: Record<Name, NumberFormat & { label: string }> = {
 };
 const NAMES = Object.keys(FIELDS) as Name[];
 
-/** A queue's own objectives replace all of `objectives-default`, so the form starts with a copy of those. */
-const usesLegacyDefault = ({ objectives }: Queue) => objectives?.default && !objectives.inherited;
-
-export function objectivesOf(queue: Queue) {
-  const values = usesLegacyDefault(queue) ? queue.objectives : queue.policy.objectives;
-  return Object.fromEntries(NAMES.map((name) => [name, values?.[name] ?? null])) as Objectives;
-}
+export const objectivesOf = ({ policy }: Queue) =>
+  Object.fromEntries(NAMES.map((name) => [name, policy.objectives?.[name] ?? null])) as Objectives;
 
 const inheritedValue = ({ objectives }: Queue, name: Name) => (objectives?.inherited?.includes(name) ? objectives[name] : null);
 
@@ -40,8 +35,6 @@ export const hasNoObjectives = (queue: Queue, draft: Objectives) => NAMES.every(
 export function objectivesPatch(queue: Queue, draft: Objectives) {
   const changes = mergePatch(objectivesOf(queue), draft);
   if (Object.keys(changes).length === 0) return undefined;
-  // An empty draft is stored as `{}`, which exempts the queue from `objectives-default`.
-  if (usesLegacyDefault(queue)) return draft;
   return NAMES.every((name) => draft[name] == null) ? null : changes;
 }
 
@@ -66,10 +59,8 @@ interface Props {
 /** The placeholder is the value that applies while the field is empty. */
 function describeField({ queue, draft }: Props, name: Name) {
   const isCleared = draft[name] == null && objectivesOf(queue)[name] != null;
-  // With `objectives-default`, a queue inherits only if it has no objectives of its own.
-  const canInherit = !queue.objectives || queue.objectives.inherited || objectivesPatch(queue, draft) === null;
-  if (isCleared && canInherit) return { placeholder: 'Default', help: "Returns to the server's default, if there is one." };
-  if (isCleared || draft[name] === 'off') return { help: 'Turned off.' };
+  if (isCleared) return { placeholder: 'Default', help: "Returns to the server's default, if there is one." };
+  if (draft[name] === 'off') return { help: 'Turned off.' };
 
   const value = valueInEffect(queue, draft, name);
   const help = describeEffect(name, value, valueInEffect(queue, draft, 'dead_share') != null);
