@@ -37,6 +37,9 @@ def redrive_by_cause(client, env):
 @pytest.mark.heavy
 @pytest.mark.parametrize("redrive", [redrive_by_declaration, redrive_by_cause])
 def test_each_failed_handler_runs_once(tmp_path, program, receiver, redrive):  # noqa: F811
+    def pages():
+        return [body.decode() for _, body in receiver.got if json.loads(body)["kind"] == "unhealthy"]
+
     fixed, ledger = tmp_path / "fixed", tmp_path / "ledger"
     flags = "--chat", f"json:{receiver.url}"
     with Server(tmp_path / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server, ledger.open("w") as output:
@@ -45,8 +48,8 @@ def test_each_failed_handler_runs_once(tmp_path, program, receiver, redrive):  #
         service = subprocess.Popen([*program, f"amqp://127.0.0.1:{server.amqp_port}", str(COUNT), fixed], stdout=output)
         try:
             eventually(lambda: client.get("/queues/poison").json["moved_letters"] == LETTERS, 60)
-            pages = eventually(lambda: [body for _, body in receiver.got if json.loads(body)["kind"] == "unhealthy"], 120)
-            assert "database is down" in pages[0].decode()
+            eventually(pages, 120)
+            assert "database is down" in pages()[0]
             assert "see nixie groups poison" in run("groups", "orders_billing", env=env).stderr
             plan = json.loads(run("redrive", "poison", "--all", "--to", "orders_billing", "--force", "--dry-run", env=env).stdout)
             assert (plan["warnings"][0]["candidate_queues"], plan["warnings"][0]["sent_twice"]) == (["orders_mail"], COUNT // 2)

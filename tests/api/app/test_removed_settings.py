@@ -11,7 +11,7 @@ from lib.server import run
 
 URL = "https://chat.invalid/SECRET"
 PAGERDUTY = {"format": "pagerduty", "url": URL, "routing_key": ROUTING_KEY}
-OBJECTIVES = {"finish_seconds": "1h", "dead_share": 0.05, "dead_per_hour": 2.5, "success_seconds": 86400, "triage_seconds": "off"}
+OBJECTIVES = {"finish_seconds": "1h", "success_seconds": 86400, "dead_share": 0.05, "dead_per_hour": 2.5, "triage_seconds": "off"}
 CASES = [
     ("protect", "on", ["default.protect = true"]),
     ("objectives-default", json.dumps(OBJECTIVES), [f"default.objectives.{name} = {value}" for name, value in OBJECTIVES.items()]),

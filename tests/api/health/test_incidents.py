@@ -1,6 +1,7 @@
 """The alert `objective` reports missed objectives and nothing else. tests/unit/test_incidents.c has the rules as a table."""
 import pytest
 
+from lib.alerting import default_objectives
 from lib.jobs import Jobs
 from lib.observe import eventually
 from lib.on_call import ALERTS, DAY, DIE, FAIL, FLAGS, HOUR, MINUTE, SUCCEED
@@ -504,7 +505,7 @@ def test_silence_counts_from_the_declaration_and_across_restarts(start):
 
 
 def test_the_default_expects_successes_only_of_work_queues(start):
-    site = Pager(start, *FLAGS, "--default.objectives.success_seconds=1h")
+    site = Pager(start, *FLAGS, *default_objectives(success_seconds="1h"))
     site.client.queue("letters").put(role="dead_letters")
     site.wait(HOUR)
     site.wait(DAY)
