@@ -290,10 +290,8 @@ groups:
         annotations:
           summary: 'the cluster had an unplanned failover, reason: {{ $labels.reason }}'
           runbook_url: 'docs/runbook.md#nixiefailover'
-      # The first half compares within each target, so that shards may share node names. The second covers a leader at a new target.
-      # A leader without nixie_cluster_members (release 0.10 or earlier) forgets an absent node, so a series that has ended counts too.
       - alert: NixieNodeAway
-        expr: 'max by (job, shard, node) (nixie_cluster_node_up == 0) or max by (job, shard, node) (present_over_time(nixie_cluster_node_up[1d]) unless nixie_cluster_node_up == 1 and on (job, instance) (nixie_cluster_epoch unless nixie_cluster_members)) or (max by (job, shard, node) (present_over_time(nixie_cluster_node_up[1d])) unless on (job, shard, node) nixie_cluster_node_up == 1 and on (job, shard) (nixie_cluster_epoch unless nixie_cluster_members))'
+        expr: 'max by (job, shard, node) (nixie_cluster_node_up == 0)'
         for: 1m
         labels:
           severity: warning

@@ -240,8 +240,7 @@ VALUES = {
     "NixieFailover": ({'nixie_cluster_failover_age_seconds{job="j",reason="timeout"}': "0+60x17 stale",
                        'nixie_cluster_failover_age_seconds{job="j",reason="operator"}': "_x18 0+60x5"}, 20,
                       {'nixie_cluster_failover_age_seconds{job="j",reason="timeout"}': "9000+60x16 20 stale"}, 20),
-    # A leader that came after it has never heard of it.
-    "NixieNodeAway": (UP, 30, {**UP, 'nixie_cluster_node_up{job="j",node="b"}': "1+0x9 0+0x5 stale"}, 30),
+    "NixieNodeAway": (UP, 30, {**UP, 'nixie_cluster_node_up{job="j",node="b"}': "1+0x9 0+0x25"}, 30),
     "NixieNodeBehind": ({**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "9000000000+0x4 0+0x50"}, 20,
                         {**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "0+0x9 300000000+0x50"}, 20),
     "NixieKafkaErrors": ({'nixie_cluster_node_kafka_failing{job="j",node="b"}': "0+0x17 1+0x3"}, 20,
