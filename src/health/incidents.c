@@ -216,16 +216,15 @@ static void review_schedules(struct incident_state *s, const struct incident_fac
 
 /* -- silence ----------------------------------------------------------------------------------- */
 
-/* An active incident explains a silence already. One that stays active despite successes does so only if none has followed its harm. */
+/* An active incident explains a silence already, unless a success has followed its schedule's fault or its deaths have stopped. */
 static bool is_silence_explained(const struct incident_state *s, const struct incident_facts *f) {
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
-        const bool is_lasting = x->kind == INCIDENT_UNATTENDED ||
-                                (x->kind == INCIDENT_DYING &&
-                                 error_facts_of(&f->deaths, x->harm.error, f->now).is_acknowledged);
-        const bool has_later_success = x->kind == INCIDENT_SCHEDULE
-                                           ? x->opened_at <= s->succeeded_at
-                                           : is_lasting && x->harm.harmed_at <= s->succeeded_at;
-        if (x->is_active && !has_later_success)
+        const bool is_about_deaths = x->kind == INCIDENT_UNATTENDED || x->kind == INCIDENT_DYING;
+        const bool is_over =
+            x->kind == INCIDENT_SCHEDULE
+                ? x->opened_at <= s->succeeded_at
+                : is_about_deaths && f->now - x->harm.harmed_at >= f->objectives.success_ms;
+        if (x->is_active && !is_over)
             return true;
     }
     return false;

@@ -80,6 +80,7 @@ def test_a_forwarded_run_ends_in_its_target(site):
 def test_deleting_the_queue_ends_its_schedules_although_letters_stay(site):
     site.wait(HOUR)
     site.finish(DIE)
+    site.client.change_group(site.queue.groups()[0]["key"], state="resolved")
     site.channel.queue_delete("jobs")
     site.wait(HOUR)
     site.channel.queue_declare("jobs", durable=True)

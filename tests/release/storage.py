@@ -2,6 +2,7 @@
 # ruff: noqa: B905
 import contextlib
 import json
+import re
 import urllib.parse
 
 import pika
@@ -124,6 +125,13 @@ def reworded(old, where):
     return old.replace("no message has been due", "none of its messages has been due") if where.endswith(".ends_when") else old
 
 
+def without_triage(value, where):
+    """Queues without `triage_seconds` lacked two phrases in the advice of their incidents."""
+    if not where.endswith((".ends_when", ".next_step")):
+        return value
+    return re.sub(r"; the page then stays open while its cause has unattended letters|(?<=redrive the letters) with `[^`]*`", "", value)
+
+
 def counts_for_source(name, old, new):
     """Members that changed because moved dead letters now belong to their source queue (test_dlq_upgrade.py)."""
     if name == "queue":
@@ -147,7 +155,7 @@ def differences(old, new, where=""):
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for i, (a, b) in enumerate(zip(old, new)):
             yield from differences(a, b, f"{where}[{i}]")
-    elif reworded(old, where) != new or type(old) is not type(new):
+    elif reworded(old, where) not in (new, without_triage(new, where)) or type(old) is not type(new):
         yield f"{where}: {old!r} became {new!r}"
 
 

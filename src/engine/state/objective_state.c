@@ -347,7 +347,6 @@ void queue_apply_objective_state(struct queue *q, const struct record_queue *r) 
 /* -- objectives and errors --------------------------------------------------------------------- */
 
 void queue_compile_objectives(struct engine_state *st, struct queue *q) {
-    st->has_had_objectives |= objectives_are_set(&q->effective.objectives);
     if (objective_replaces_rules(&q->effective.objectives, OBJECTIVE_DEAD_SHARE) &&
         q->guard != NULL)
         evidence_declare_dead_share(&q->guard->health);

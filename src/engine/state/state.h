@@ -610,7 +610,6 @@ struct engine_state {
     uint64_t hash_seed;
     struct policy_defaults defaults; /* not durable */
     int64_t replay_finish_ms;        /* their `finish_ms`, until they apply */
-    bool has_had_objectives;         /* in any queue */
     struct due_seconds due_seconds;
     struct queue_numbers changed_health; /* see queue_note_health */
     struct footprint footprint;

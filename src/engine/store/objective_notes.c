@@ -48,10 +48,16 @@ struct death_note death_note_of(const struct engine *e, const struct group *caus
         .is_muted = cause != NULL && cause_primary(&e->st, cause->image.key)->image.rules.is_muted};
 }
 
+/* A broken schedule has an incident even without objectives. */
+static bool is_watched(const struct queue *q) {
+    return objectives_are_set(&q->effective.objectives) ||
+           q->objective_state.incidents.open_count > 0;
+}
+
 void objectives_note_success(struct engine *e, struct queue *q, int64_t now, bool is_resent) {
     if (!is_resent)
         finish_window_add(&q->guard->finishes, now, false);
-    if (!objectives_are_set(&q->effective.objectives))
+    if (!is_watched(q))
         return;
     /* Among many redriven letters, a few die of the queue's usual causes. Those are new deaths, and need the others beside them. */
     add_successes(e, q, now, 1);
@@ -77,7 +83,7 @@ void objectives_note_death(struct engine *e, struct queue *q, int64_t now, bool 
 
 void objectives_note_other_successes(struct engine *e, struct queue *q, int64_t now,
                                      uint64_t count) {
-    if (!objectives_are_set(&q->effective.objectives) || count == 0)
+    if (!is_watched(q) || count == 0)
         return;
     add_successes(e, q, now, count);
     if (q->effective.objectives.dead_share > 0)
@@ -88,15 +94,14 @@ void objectives_note_other_successes(struct engine *e, struct queue *q, int64_t 
 
 /* Notes the queue for a review, and returns it; or NULL if it has neither objectives nor incidents. */
 static struct queue *note_queue(struct engine *e, struct queue *q) {
-    if (q == NULL || (!objectives_are_set(&q->effective.objectives) &&
-                      q->objective_state.incidents.open_count == 0))
+    if (q == NULL || !is_watched(q))
         return NULL;
     queue_note_health(&e->st, q);
     return q;
 }
 
 static struct queue *note_owner(struct engine *e, const struct group *cause) {
-    if (cause == NULL || !e->st.has_had_objectives)
+    if (cause == NULL)
         return NULL;
     return note_queue(e, queue_by_name(&e->st, group_owner(&e->st, cause)));
 }
@@ -294,8 +299,6 @@ void objectives_note_change(struct engine *e, const struct record_state *r) {
                              : event == EVENT_DISCARDED ? DEPARTURE_DISCARDED
                                                         : DEPARTURE_REDRIVEN);
     }
-    if (!e->st.has_had_objectives)
-        return;
     const bool is_unverified = lacks_proof(r);
     if ((event == EVENT_DISCARDED && !is_by_policy) || is_successful_redrive(s, r))
         note_resolved(e, s);
@@ -350,8 +353,6 @@ void objectives_note_removal(struct engine *e, const struct record_gone *r) {
     for (uint32_t i = 0; i < r->count; i++) {
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->ids[i]));
         cause_note_departure(e, s, is_by_operator ? DEPARTURE_DISCARDED : DEPARTURE_AUTOMATIC);
-        if (!e->st.has_had_objectives)
-            continue;
         if (is_by_operator)
             note_resolved(e, s);
         else

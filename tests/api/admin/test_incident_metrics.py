@@ -29,6 +29,9 @@ def test_each_page_has_a_series_until_it_ends(start):
     for letter in first_letters:
         site.queue.discard(letter)
     site.wait(2)
+    assert samples(site, "nixie_queue_incidents") == {("dying", first): 1, ("dying", later): 1}  # its cause still has a letter
+    site.client.change_group(site.incidents()[0]["cause"], state="resolved")
+    site.wait(2)
     assert samples(site, "nixie_queue_incidents") == {("dying", later): 1}
 
 

@@ -145,6 +145,9 @@ def test_a_share_means_deaths_per_hour_for_collected_letters(start, broker, endp
     line.wait(60, 29 * 60)
     assert line.client.get("/queues/orders").json["objectives"]["missed"] == ["dead_per_hour"]
     line.wait(60)
+    [incident] = line.client.get("/queues/orders").json["health"]["incidents"]
+    line.client.change_group(incident["cause"], state="resolved")
+    line.wait(2)
     line.await_delivery()
     page, recovery = (body["summary"] for body in bodies(endpoint))
     assert "orders: 12 messages have died (objective: 1 per hour). Next: " in page and recovery.endswith("; 27 dead letters remain")

@@ -149,7 +149,8 @@ class Model:
                 self.open.append(Incident("schedule", harmed=now, last=0 if self.has_dead_run else unmet))
         else:
             self.end(lambda i: i.kind == "schedule" and not (i.last and self.runs and self.run_succeeded < i.harmed))
-        is_explained = any(i.is_active and (i.harmed > self.succeeded or not (i.kind == "schedule" or i.error in self.acknowledged)) for i in self.open)
+        is_explained = any(i.is_active and {"schedule": i.harmed > self.succeeded, "dying": now - i.harmed < SUCCESS}.get(i.kind, True)
+                           for i in self.open)
         if now - self.succeeded >= SUCCESS and not is_explained:
             self.open.append(Incident("silent", harmed=now))
 

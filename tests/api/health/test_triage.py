@@ -529,3 +529,22 @@ def test_a_page_follows_its_letters_into_another_cause(start, is_over):
     for _ in range(3):
         site.wait(HOUR)
     assert site.at_pagerduty() == [True] and len(site.documents()) == 1
+
+
+@pytest.mark.parametrize("answer", [{"owner": "ann"}, {"muted": True}, {"state": "acknowledged"}], ids=str)
+def test_a_page_for_deaths_hides_no_stopped_producer(start, answer):
+    site = Triage(start, objectives={**RECOMMENDED, "success_seconds": 2 * HOUR})
+    site.process([SUCCEED] * 50 + [DIE] * 50)
+    site.wait(MINUTE)
+    site.mark(**answer)
+    site.wait(2 * HOUR)
+    assert site.kinds() == ["dying", "silent"] and site.at_pagerduty() == [True, True]
+
+
+def test_without_objectives_a_schedule_that_breaks_again_after_a_day_pages_again(start):
+    site = Triage(start, objectives={}, schedules=[{"name": "nightly", "cron": "@daily"}])
+    for outcome in DIE, SUCCEED, SUCCEED, DIE:
+        site.wait(DAY)
+        site.settle(site.claim(), [outcome])
+        site.wait(2)
+    assert site.at_pagerduty() == [True, True]

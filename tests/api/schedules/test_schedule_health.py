@@ -34,6 +34,9 @@ def test_a_dead_run_pages_once_until_it_is_repaired(start, repair, storage):
     if repair != "discard":
         assert site.wait(0) == "degraded"
         site.finish(SUCCEED)
+    if repair == "next run":
+        assert site.wait(0) == "degraded" and site.reason().startswith("1 dead letter is unattended")
+        letters.discard(letter)
     assert site.wait(0) == "healthy" and pages_after(site, 6) == ["trigger", "resolve"]
 
 
@@ -62,9 +65,9 @@ def test_a_backlog_does_not_hide_deaths(start):
     site = Scheduled(start, schedules=[MINUTELY])
     pages_after(site, 12)
     site.finish(DIE)
-    assert site.wait(MINUTE) == "degraded"
+    assert site.wait(MINUTE) == "degraded" and site.reason().startswith("a run of schedule")
     site.finish(SUCCEED)
-    assert site.wait(0) == "healthy"
+    assert site.wait(0) == "degraded" and site.reason().startswith("1 dead letter is unattended")
 
 
 def test_only_a_success_or_an_operator_repairs_it(start):

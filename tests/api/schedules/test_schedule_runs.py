@@ -122,6 +122,7 @@ def test_a_removed_schedule_starts_anew(start):
     site = Scheduled(start, schedules=[HOURLY])
     site.wait(2 * HOUR)
     site.finish(DIE)
+    site.client.change_group(site.queue.groups()[0]["key"], state="resolved")
     site.change(schedules=None)
     assert site.wait(0) == site.restart() == "healthy"
     site.change(schedules=[HOURLY])
