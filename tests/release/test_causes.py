@@ -1,4 +1,5 @@
 """Stored causes keep their letters and what people have decided about them, also where today's program groups failures differently."""
+import json
 import shutil
 
 import pytest
@@ -46,6 +47,18 @@ def test_a_misread_cause_gets_a_corrected_key(stored):
     assert (group["title"], group["count"], group["note"]) == ("TypeError: bad", 2, "ticket 812")
 
 
+def test_an_emptied_cause_is_not_announced_beside_its_successor(tmp_path):
+    answers = unpack("special/misread_traces", tmp_path)
+    with Server(tmp_path / "data", *FLAGS, "--chat", "json:http://127.0.0.1:1/") as server:
+        client = Plain(server, now=T0)
+        await_regroup(client)
+        for seconds in 60, 120, 180:
+            review(client.queue("mail"), seconds)
+        alerts = [json.loads(alert["payload"]) for alert in client.queue("nixie.alerts").all()]
+        announced = {cause["key"] for alert in alerts if alert["kind"] == "new_group" for cause in alert["causes"]}
+        assert announced == set(keys_of(client, answers["details"]))
+
+
 def test_a_correctly_read_cause_of_release_0_4_keeps_its_key(stored):
     client, answers = stored("standard_traces")
     assert {group["key"] for group in causes(client)[GROUPS]["groups"]} == set(answers["keys"])
@@ -55,6 +68,7 @@ def test_a_correctly_read_cause_of_release_0_4_keeps_its_key(stored):
 def test_decisions_about_old_keys_apply_to_stored_letters_and_new_failures(stored):
     client, answers = stored("decisions_about_old_keys")
     check_nothing_is_lost(answers, causes(client))
+    assert all(("acknowledged_until" in group) == (group["state"] == "acknowledged") for group in causes(client)[GROUPS]["groups"])
     old_keys, keys = keys_by_letter(answers), keys_by_letter(causes(client))
     ids = {name: number for name, number in answers["ids"].items() if number in keys}
     moved = {name for name, number in ids.items() if keys[number] != old_keys[number]}

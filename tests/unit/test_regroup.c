@@ -264,8 +264,8 @@ static uint64_t die_with(const char *error, const char *fingerprint) {
 }
 
 /* Stores letters with two errors in one cause that has a key of version 1, and restarts. Returns that key. */
-static uint64_t store_outdated_cause(uint64_t *ids, size_t count) {
-    const struct group *g = group_at(&rig.engine->st, letter_of(die_with("x", "old"))->group);
+static uint64_t store_outdated_cause(const char *name, uint64_t *ids, size_t count) {
+    const struct group *g = group_at(&rig.engine->st, letter_of(die_with("x", name))->group);
     struct record_group image = g->image;
     image.is_explicit = false;
     emit_group(rig.engine, &image);
@@ -273,9 +273,12 @@ static uint64_t store_outdated_cause(uint64_t *ids, size_t count) {
         ids[i] = die_with(i % 2 ? "503 Service Unavailable" : "404 Not Found", NULL);
     for (size_t i = 0; i < count; i++) {
         struct record_state r = change_of(rig.engine, slot_of(ids[i]), rig.now, EVENT_NONE);
+        struct any_record gone = {RECORD_GROUP_GONE, .number = r.image.letter.group};
         r.image.letter.group = g->number;
-        log_frame_begin(rig.log, state_bytes(&r));
+        log_frame_begin(rig.log, state_bytes(&r) + record_bytes(&gone));
         append_state(rig.engine, &r);
+        if (i + 2 >= count) /* the last letter of its current key */
+            append_record(rig.engine, &gone);
         log_frame_end(rig.log);
     }
     rig_commit(&rig);
@@ -286,7 +289,7 @@ static uint64_t store_outdated_cause(uint64_t *ids, size_t count) {
 static void an_upgrade_is_bounded_resumes_and_happens_once(void) {
     begin();
     uint64_t ids[120];
-    const uint64_t old = store_outdated_cause(ids, 120);
+    const uint64_t old = store_outdated_cause("old", ids, 120);
     CHECK(change(old, (struct group_change){.has_owner = true, .owner = s("bob")}) == OK);
     CHECK(engine_upgrade_letters(rig.engine, rig.now));
     CHECK(cause(old).count > 1 && cause(old).count < 121);
@@ -300,6 +303,19 @@ static void an_upgrade_is_bounded_resumes_and_happens_once(void) {
     CHECK_EQ(key_of(die_with("404 Not Found", NULL)), key_of(ids[0]));
     topology_restart(&rig);
     CHECK(!engine_upgrade_letters(rig.engine, rig.now) && log_unsynced_bytes(rig.log) == 0);
+    rig_end(&rig);
+}
+
+static void a_mute_does_not_spread_to_a_cause_that_gets_the_same_key(void) {
+    begin();
+    uint64_t muted_id, open_id;
+    const uint64_t muted = store_outdated_cause("muted", &muted_id, 1);
+    CHECK(change(muted, (struct group_change){.has_muted = true, .is_muted = true}) == OK);
+    (void)store_outdated_cause("open", &open_id, 1);
+    finish_upgrade();
+    const uint64_t later = key_of(die_with("404 Not Found", NULL));
+    CHECK(later == key_of(open_id) && !cause(later).rules->is_muted);
+    CHECK(key_of(muted_id) == muted && cause(muted).rules->is_muted);
     rig_end(&rig);
 }
 
@@ -415,6 +431,7 @@ int main(void) {
     RUN(rules_hold_through_restarts_and_compaction);
     RUN(each_check_has_a_negative_control);
     RUN(an_upgrade_is_bounded_resumes_and_happens_once);
+    RUN(a_mute_does_not_spread_to_a_cause_that_gets_the_same_key);
     RUN(a_merge_of_fingerprints_needs_no_upgrade);
     RUN(a_pass_is_bounded_and_resumes_after_a_restart);
     RUN(a_moved_letter_keeps_its_lease_and_its_job);

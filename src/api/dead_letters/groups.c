@@ -37,7 +37,7 @@ static void put_versions(struct json_writer *w, const struct group_view *g) {
 static void put_state(struct json_writer *w, const struct group_view *g) {
     view_str(w, "state", group_state_name(g->state));
     view_time_or_null(w, "state_at", g->state_at);
-    if (g->acknowledged_until != 0)
+    if (g->state == GROUP_ACKNOWLEDGED && g->acknowledged_until != 0)
         view_time(w, "acknowledged_until", g->acknowledged_until);
     view_text_or_null(w, "owner", g->owner);
     view_text_or_null(w, "note", g->note);

@@ -11,8 +11,16 @@
 #include <sys/param.h>
 
 /* Each lap walks over all causes. Merges and splits come before the plain causes, which would otherwise take their new keys. The
- * first two laps visit only the newest letter of each cause, so that a new failure soon finds its key. */
-enum lap { LAP_NEWEST_ROUTED, LAP_NEWEST_PLAIN, LAP_ROUTED, LAP_PLAIN, LAP_MARK };
+ * first three laps visit only the newest letter of each cause, so that a new failure soon finds its key. Causes that still alert come
+ * before the others, so that a mute or an acknowledgement does not spread to their failures. */
+enum lap {
+    LAP_NEWEST_ROUTED,
+    LAP_NEWEST_ALERTING,
+    LAP_NEWEST_PLAIN,
+    LAP_ROUTED,
+    LAP_PLAIN,
+    LAP_MARK
+};
 
 static bool is_primary(const struct engine_state *st, const struct group *g) {
     return g == cause_primary(st, g->image.key);
@@ -123,6 +131,8 @@ static bool is_in_lap(const struct engine_state *st, unsigned lap, const struct 
     if (is_routed_lap(lap))
         return (group_has_routes(r) || r->rules.split_from != 0) &&
                next_routed(st, g, NULL) != NULL;
+    if (lap == LAP_NEWEST_ALERTING && (r->rules.is_muted || r->state == GROUP_ACKNOWLEDGED))
+        return false;
     return group_is_outdated(r) && (lap == LAP_MARK || !group_has_routes(r));
 }
 
@@ -144,6 +154,8 @@ static bool visit(struct engine *e, struct cause_upgrade *u, int64_t now, const 
         struct record_group image = g->image;
         group_set_upgraded(&image);
         image.rules.is_retired = true;
+        if (!group_has_routes(&image) && cause_is_empty(&e->st, image.key))
+            image.announce_at = TIME_NEVER; /* its successors are announced instead */
         emit_group(e, &image);
         retry_causes_invalidate(&e->st, queue_at(&e->st, g->queue));
         u->key = 0;
