@@ -74,7 +74,11 @@ bool removed_setting_check(const struct setting *setting, const char *text, stru
         add_objective_lines(value, &lines);
     else
         add_receiver_lines(value, &lines);
-    (void)trouble_say(t, "was removed; write %.*s instead", (int)lines.n, (const char *)lines.p);
+    (void)trouble_say(
+        t, "was removed; write %.*s instead%s", (int)lines.n, (const char *)lines.p,
+        setting->id == SET_ALERTS
+            ? ". To keep a secret, PagerDuty's url or another option, give the receiver's JSON object as the value"
+            : "");
     buf_release(&lines);
     json_free(value);
     return false;

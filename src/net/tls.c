@@ -79,9 +79,11 @@ static long bio_ctrl(BIO *bio, int command, long n, void *p) {
 
 static void say(char *error, size_t error_bytes, const char *what, const char *file) {
     const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+    const bool is_unreadable = ERR_GET_REASON(ERR_peek_last_error()) == ERR_R_PEM_LIB;
     if (file != NULL)
-        snprintf(error, error_bytes, "%s %s: %s", what, file,
-                 reason != NULL ? reason : "unknown error");
+        snprintf(error, error_bytes, "%s %s: %s%s", what, file,
+                 reason != NULL ? reason : "unknown error",
+                 is_unreadable ? "; save the file as unencrypted PEM in UTF-8" : "");
     else
         snprintf(error, error_bytes, "%s: %s", what, reason != NULL ? reason : "unknown error");
     ERR_clear_error();

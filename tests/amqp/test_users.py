@@ -89,7 +89,7 @@ def test_a_company_has_many(tmp_path):
 
 @pytest.mark.parametrize("text, said", [
     ("{", "line 1"), ("{}", "is it a file of definitions?"), ('{"users": [{"name": ""}]}', "the name"),
-    ('{"users": [{"name": "a"}], "permissions": [{"user": "a", "vhost": "/", "read": "("}]}', "permissions of user a"), (None, "No such file"), ("{}".encode("utf-16"), "line 1 is not UTF-8: save it as UTF-8"),
+    ('{"users": [{"name": "a"}], "permissions": [{"user": "a", "vhost": "/", "read": "("}]}', "permissions of user a"), (None, "No such file"), ("{}".encode("utf-16"), "line 1 is not UTF-8; save the file as UTF-8"),
 ])
 def test_a_file_that_is_none(tmp_path, text, said):
     file = tmp_path / "users.json"

@@ -592,6 +592,14 @@ static void bad_files_get_a_message(void) {
     fclose(f);
     EVP_PKEY_free(key);
     CHECK(tls_context_new(cert_file, other_file, error, sizeof error) == NULL);
+    CHECK(strstr(error, "; save the file as unencrypted PEM in UTF-8") != NULL);
+
+    f = fopen(other_file, "w");
+    CHECK(fwrite("\xff\xfe-\0-\0", 1, 6, f) == 6 && fclose(f) == 0);
+    CHECK(tls_context_new(other_file, key_file, error, sizeof error) == NULL);
+    CHECK(strstr(error, "; save the file as unencrypted PEM in UTF-8") != NULL);
+    CHECK(tls_context_new(cert_file, other_file, error, sizeof error) == NULL);
+    CHECK(strstr(error, "; save the file as unencrypted PEM in UTF-8") != NULL);
     unlink(other_file);
 }
 

@@ -23,6 +23,12 @@ refuse(const struct letters_reader *r, const char *format, ...) {
     return CLI_FAILED;
 }
 
+/* After the reader of lines has said why. */
+static int refuse_unreadable(const struct letters_reader *r) {
+    cli_error(r->cli, "%s: nothing was imported", r->name);
+    return CLI_FAILED;
+}
+
 static int refuse_json(const struct letters_reader *r, const struct json_error *e) {
     return refuse(r, "at byte %d: %s", e->column, e->text);
 }
@@ -72,10 +78,8 @@ int letters_reader_init(struct letters_reader *r, const struct cli *cli, const c
     struct span line;
     struct json_error e;
     int got = input_lines_next(&r->lines, cli, &line);
-    if (got < 0) {
-        cli_error(cli, "%s: nothing was imported", name);
-        return CLI_FAILED;
-    }
+    if (got < 0)
+        return refuse_unreadable(r);
     if (got == 0) {
         cli_error(cli, "%s: empty; nothing was imported", name);
         return CLI_FAILED;
@@ -154,7 +158,7 @@ static int check_letters(struct verification *v) {
     struct span line;
     int got, code = -1;
     while (code < 0 && (got = letters_reader_next(&v->reader, &line)) != 0)
-        code = got < 0 ? CLI_FAILED : check_line(v, line);
+        code = got < 0 ? refuse_unreadable(&v->reader) : check_line(v, line);
     if (code < 0 && v->letters < v->reader.manifest.count)
         code = refuse(&v->reader, "the file is truncated after %llu of %llu dead letters",
                       (unsigned long long)v->letters, (unsigned long long)v->reader.manifest.count);

@@ -46,6 +46,7 @@ def test_it_is_refused_everywhere_and_its_replacement_is_accepted(start, conf, n
     assert [done.returncode for done in refusals] == [2] * 4
     errors = [*(done.stderr for done in refusals), reload(server)]
     assert [suggested(error) for error in errors] == [lines] * 5
+    assert all(("JSON object as the value" in error) == name.startswith("alerts") for error in errors)
     assert variable in errors[1] and all(f"{conf}:2: {name}" in error for error in errors[2:])
     assert check(conf, "\n".join(lines).replace("URL", URL).replace("KEY", ROUTING_KEY)).returncode == 0
 
