@@ -12,7 +12,7 @@ def test_push_continues_after_a_hand_over_and_a_crash(new_cluster):
     with Endpoint() as endpoint:
         first = cluster.leader()
         push = {"url": endpoint.url, "timeout_seconds": 600, "secrets": ["whsec_" + base64.b64encode(bytes(32)).decode()]}
-        policy = {"push": push, "max_retries": 1, "max_deliveries": 3}  # an interrupted call is a delivery, but no attempt
+        policy = {"push": push, "max_retries": 2, "max_deliveries": 3}  # an interrupted call is a delivery, but no attempt
         client = Client(first, timeout=90)
         eventually(lambda: client.put("/queues/orders", policy).status == 201)  # once all nodes have reported their versions
         client.queue("orders").batch([{"payload": str(i)} for i in range(20)])

@@ -38,8 +38,8 @@ export async function aPaymentThatIsLateAndThenDiesIsOneProblem(ui, api, { setCl
 
 export async function aVerdictWithoutACauseJoinsItsIncident(ui, api, { setClock }) {
   await setClock('2026-06-01 10:00:00');
-  await api.put('/queues/payments', { objectives: { dead_share: 0 } });
-  const { cause } = await api.deadLetters('payments');
+  await api.put('/queues/payments', { objectives: { dead_share: 0.05 } });
+  const { cause } = await api.deadLetters('payments', 20);
   await api.patch(`/groups/${cause}`, { muted: true });
   await setClock('2026-06-01 10:02:00');
   await ui.open('');
