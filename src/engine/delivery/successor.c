@@ -57,7 +57,7 @@ struct predecessor predecessor_of(const struct engine *e, enum successor_kind ki
         return p;
     if (count > 1 && !l->fan_out)
         l->fan_out = (uint32_t)(e->st.next_id % UINT32_MAX) + 1;
-    p.job_heirs = count - (kind == SUCCESSOR_FAN_OUT);
+    p.job_heirs = (l->fan_out ? count : 1) - (kind == SUCCESSOR_FAN_OUT);
     return p;
 }
 

@@ -58,7 +58,7 @@ static bool fail_unknown(struct reader *r, const ProtobufCMessage *m, struct spa
 
 /* -- values that are written as strings ------------------------------------------------------ */
 
-static bool skip(struct span *s, char c) {
+static bool skip(struct span *s, uint8_t c) {
     if (s->n == 0 || s->p[0] != c)
         return false;
     *s = span_of(s->p + 1, s->n - 1);
