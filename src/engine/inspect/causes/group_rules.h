@@ -19,7 +19,7 @@ bool queue_has_splits(const struct engine *e, const struct queue *q);
  * with it. The image of a merge target does not show whether its key came from a fingerprint. */
 bool group_is_outdated(const struct record_group *image);
 /* Makes that false. */
-void group_set_upgraded(struct record_group *image);
+void group_set_upgraded(struct record_group *r);
 /* True if a person has merged or split the cause, or merged another one into it. */
 bool group_has_routes(const struct record_group *image);
 
