@@ -44,7 +44,7 @@ struct failure_cause {
 };
 
 /* The result points into itself. A failure with a fingerprint has a key of version 1, and has no signature. */
-void cause_read(const struct failure_facts *f, struct failure_cause *ret);
+void cause_read(const struct failure_facts *f, struct failure_cause *c);
 
 /* Replaces the site with one of `limit_sites`, and updates the key. */
 void cause_set_site(struct failure_cause *c, uint64_t site);
