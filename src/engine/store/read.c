@@ -70,7 +70,9 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
 }
 
 int64_t due_at_to_store(const struct engine *e, const struct slot *s) {
-    return s->deliveries != 0 ? slot_due_at(&e->st, s) : 0;
+    /* The field makes a rewritten record larger, so only a queue that needs it gets it. */
+    const bool has_objective = queue_at(&e->st, s->queue)->effective.objectives.finish_ms != 0;
+    return has_objective && s->deliveries != 0 ? slot_due_at(&e->st, s) : 0;
 }
 
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
