@@ -7,6 +7,7 @@
 #define SEGMENT RIG_SEGMENT_BYTES
 #define DISK_BYTES (12 * SEGMENT)
 #define ROUNDS_MAX 2000
+#define SUCCEEDED_PERCENT_DEFAULT 10 /* of a server; an engine starts with 100 */
 #define QUEUE span_str("q")
 #define TARGET span_str("dlq")
 
@@ -49,7 +50,8 @@ static void fill(size_t bytes, bool has_target) {
     rig_begin(&rig);
     crash_io_capacity(rig.disk, DISK_BYTES);
     struct policy policy = policy_default();
-    struct policy_texts texts = {0};
+    struct policy_texts texts = {.extensions =
+                                     span_str("{\"objectives\":{\"finish_seconds\":3600}}")};
     bool created;
     CHECK(engine_queue_put(rig.engine, rig.now, TARGET, &policy, &texts, &OPERATOR, &created) ==
           OK);
@@ -113,7 +115,9 @@ static bool queue_is_deleted(void) {
     return engine_queue_delete(rig.engine, rig.now, QUEUE, true, &OPERATOR) == OK;
 }
 
+/* With a share of 100%, succeeded messages would take precedence over new ones. */
 static bool accepts_messages(void) {
+    engine_keep_succeeded(rig.engine, SUCCEEDED_PERCENT_DEFAULT);
     return enqueue(10);
 }
 
@@ -122,6 +126,7 @@ static void empty_the_disk(bool has_target, bool (*first)(void), bool (*then)(vo
         for (size_t k = 0; k < sizeof DETAILS / sizeof *DETAILS; k++) {
             detail_bytes = DETAILS[k];
             fill(SIZES[i], has_target);
+            engine_keep_succeeded(rig.engine, (i + k) % 2 == 0 ? SUCCEEDED_PERCENT_DEFAULT : 100);
             const bool is_empty = reaches(all_have_died) && reaches(is_at_rest) && reaches(first) &&
                                   reaches(then) && reaches(accepts_messages);
             if (!is_empty)

@@ -131,7 +131,7 @@ static struct record_uid uid_to_store(const struct record_message *r) {
 
 static size_t message_meta_bytes_max(const struct record_message *r) {
     return STATE_RECORD_BYTES + r->first_origin.n + r->is_restored +
-           (may_have_uid(r) ? RECORD_UID_BYTES : 0) +
+           (may_have_uid(r) ? RECORD_UID_BYTES : 0) + (r->due_at ? sizeof r->due_at : 0) +
            (r->shared_payload ? sizeof r->shared_payload : 0) +
            (r->damaged_at ? 1 + sizeof r->damaged_at : 0);
 }
