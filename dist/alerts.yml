@@ -262,7 +262,7 @@ groups:
           summary: '{{ $labels.instance }}: more than 80% of the file descriptors are in use'
           runbook_url: 'docs/runbook.md#nixiedescriptorsrunout'
       - alert: NixieMemoryNearlyFull
-        expr: 'nixie_memory_used_bytes > 0.8 * (nixie_memory_capacity_bytes > 0)'
+        expr: 'nixie_memory_retained_bytes > 0.8 * (nixie_memory_capacity_bytes > 0)'
         for: 5m
         labels:
           severity: warning

@@ -5,9 +5,10 @@
 #include "model/certificate_status.h"
 
 struct doctor_memory {
-    uint64_t used_bytes, capacity_bytes; /* capacity 0: no limit */
-    uint64_t key_bytes;                  /* the part of used_bytes that idempotency keys hold */
-    uint64_t overhead_bytes;             /* the part that queues, bindings and causes hold */
+    uint64_t used_bytes;     /* without the messages that could be evicted */
+    uint64_t capacity_bytes; /* 0: no limit */
+    uint64_t key_bytes;      /* the part of used_bytes that idempotency keys hold */
+    uint64_t overhead_bytes; /* the part that queues, bindings and causes hold */
     unsigned uploads_waiting;
 };
 /* True if doctor_check_memory warns, and so needs `key_bytes`. */

@@ -10,6 +10,7 @@ struct engine;
 
 struct engine_memory {
     uint64_t used_bytes;
+    uint64_t retained_bytes; /* of those, all but the messages that engine_evict could remove */
     uint64_t overhead_bytes; /* of those, for queues, bindings and causes: consuming frees none */
     uint64_t capacity_bytes; /* 0: no limit */
     uint64_t evicted;        /* messages removed by engine_evict since the start */

@@ -125,6 +125,9 @@ static void put_memory(struct buf *out, const struct service *s) {
     const struct engine_memory m = engine_memory(s->engine);
     put_one(out, "nixie_memory_used_bytes", "gauge", "Memory charged to messages and queues.",
             m.used_bytes);
+    put_one(out, "nixie_memory_retained_bytes", "gauge",
+            "The used memory without the finished messages that would be removed to make room.",
+            m.retained_bytes);
     put_one(out, "nixie_memory_capacity_bytes", "gauge",
             "Share of --memory-max available to messages and queues; 0 without a limit.",
             m.capacity_bytes);

@@ -47,7 +47,7 @@ static void resource_findings(const struct service *s, unsigned margin_percent, 
         doctor_check_disk(engine_retained_bytes(s->engine),
                           less_margin(service_disk(s).capacity_bytes, margin_percent), found, ctx);
     const struct engine_memory m = engine_memory(s->engine);
-    struct doctor_memory memory = {.used_bytes = m.used_bytes,
+    struct doctor_memory memory = {.used_bytes = m.retained_bytes,
                                    .overhead_bytes = m.overhead_bytes,
                                    .capacity_bytes = less_margin(m.capacity_bytes, margin_percent),
                                    .uploads_waiting = s->bodies.waiting};

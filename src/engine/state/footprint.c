@@ -2,7 +2,8 @@
 
 #include "engine/state/state.h"
 
-/* The optional fields that a message's record gains (log/record.c), with padding. */
+/* The optional fields that a message's record gains (log/record.c), with padding.
+ * The second also covers a due time, which a dead letter lacks. */
 #define FIRST_FAILURE_BYTES 8U
 #define FIRST_DEATH_BYTES 48U
 
@@ -35,6 +36,7 @@ __attribute__((always_inline)) static inline void count(struct footprint *f,
         uint64_t own_payload = s->is_shared ? 0 : s->payload_bytes;
         f->finished_bytes += sign * (s->aside ? own_payload + history : bytes);
         f->kept_copy_bytes += s->is_kept_copy ? sign * bytes : 0;
+        f->evictable_messages += s->aside ? 0 : sign;
     } else if (!x->letter) {
         f->retry_history_bytes += sign * history;
         f->demand.growth.bytes +=

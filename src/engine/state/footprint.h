@@ -15,6 +15,7 @@ struct footprint {
     struct log_demand demand;
     uint64_t finished_bytes;      /* freed by evicting all succeeded and discarded messages */
     uint64_t kept_copy_bytes;     /* the part of finished_bytes that kept copies take */
+    uint64_t evictable_messages;  /* finished, and not kept for an idempotency key */
     uint64_t retry_history_bytes; /* attempt history of unfinished messages that never died */
     struct log_pins pins;         /* the records of unfinished messages and dead letters */
 };

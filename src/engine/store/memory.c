@@ -58,7 +58,10 @@ static uint64_t used_bytes(const struct engine *e) {
 }
 
 struct engine_memory engine_memory(const struct engine *e) {
-    return (struct engine_memory){.used_bytes = used_bytes(e),
+    const uint64_t used = used_bytes(e);
+    return (struct engine_memory){.used_bytes = used,
+                                  .retained_bytes =
+                                      used - e->st.footprint.evictable_messages * MESSAGE_BYTES,
                                   .overhead_bytes = overhead_bytes(e),
                                   .capacity_bytes = e->memory.capacity_bytes,
                                   .evicted = e->memory.evicted};
@@ -95,7 +98,7 @@ static bool are_messages_above(const struct engine *e, unsigned percent) {
     return capacity > overhead && used_bytes(e) - overhead > (capacity - overhead) / 100 * percent;
 }
 
-/* Successes follow the total usage, so that they never raise the alert about memory. */
+/* Successes follow the total usage, so that they leave room for a burst. */
 static bool is_due(const struct engine *e, enum evictable kind) {
     if (kind == EVICTABLE_SUCCEEDED)
         return is_above(e, SUCCEEDED_PERCENT);

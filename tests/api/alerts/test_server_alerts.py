@@ -92,6 +92,16 @@ def test_memory_that_hovers_around_the_threshold(serve, endpoint):
     check_recovers(line, endpoint)
 
 
+def test_a_cancelled_backlog_ends_the_page_about_memory(serve, endpoint):
+    line = serve("--memory-max", "4M")
+    line.fill(1, 200)
+    check_pages_once(line, endpoint, "memory", "D40")
+    assert run("cancel", "backlog", "--all", "--why", "obsolete", "--yes", "--server", f"{line.server.host}:{line.server.port}").returncode == 0
+    assert metric(line.client, "nixie_memory_used_bytes") > 0.8 * metric(line.client, "nixie_memory_capacity_bytes")
+    assert metric(line.client, "nixie_memory_retained_bytes") < 100000 and "D40" not in findings(line.client)
+    check_recovers(line, endpoint)
+
+
 def test_a_lagging_backup(serve, endpoint):
     line = serve()
     report_backup(line)
