@@ -220,17 +220,12 @@ static void begin_array(struct json_writer *w, const char *name) {
     json_begin(w, '[');
 }
 
-static void put_flag(struct json_writer *w, const char *name, bool value) {
-    json_name(w, name);
-    json_put_bool(w, value);
-}
-
 /* -- Slack: Block Kit for an incoming webhook ------------------------------------------------ */
 
 static bool slack_plain_text(struct json_writer *w, struct span text, size_t max) {
     begin_typed(w, "plain_text");
     const bool is_whole = put_escaped(w, "text", ALERT_SLACK, text, max);
-    put_flag(w, "emoji", false);
+    member_put_flag(w, "emoji", false);
     json_end(w, '}');
     return is_whole;
 }
@@ -250,7 +245,7 @@ static void slack_link(struct json_writer *w, struct span link, const char *labe
     buf_printf(&text, "|%s>", label);
     begin_typed(w, "mrkdwn");
     member_put_text(w, "text", buf_span(&text));
-    put_flag(w, "verbatim", true);
+    member_put_flag(w, "verbatim", true);
     json_end(w, '}');
     buf_release(&text);
 }
@@ -274,9 +269,9 @@ static void slack_context(struct json_writer *w, struct span first, struct span 
 
 static void write_slack(struct json_writer *w, const struct content *c) {
     put_headline(w, "text", ALERT_SLACK, c, SLACK_TEXT_MAX);
-    put_flag(w, "mrkdwn", false);
-    put_flag(w, "unfurl_links", false);
-    put_flag(w, "unfurl_media", false);
+    member_put_flag(w, "mrkdwn", false);
+    member_put_flag(w, "unfurl_links", false);
+    member_put_flag(w, "unfurl_media", false);
     begin_array(w, "blocks");
     if (!slack_block(w, "header", c->summary, SLACK_HEADER_MAX))
         slack_block(w, "section", c->summary, SLACK_TEXT_MAX);
@@ -399,8 +394,7 @@ void alert_event_write(const struct alert_event *event, struct span desk_url, st
         buf_add_span(out, event->document);
         return;
     }
-    struct json_error ignored;
-    struct json *document = event->document.n > 0 ? json_parse(event->document, &ignored) : NULL;
+    struct json *document = json_parse_stored(event->document);
     struct content content;
     read_content(document, desk_url, &content);
     struct json_writer w;

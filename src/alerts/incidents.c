@@ -97,12 +97,6 @@ static uint64_t find_shared(const struct watch *w, size_t i, uint64_t error,
     return id;
 }
 
-static uint64_t find_joinable(const struct watch *w, size_t i, uint64_t error,
-                              struct incident_context all, int64_t now) {
-    const uint64_t id = find_in(w, w, i, error, all.engine, now);
-    return id != 0 ? id : find_shared(w, i, error, all, now);
-}
-
 /* The id of the first error's incident if every error has one. Otherwise 0, and only the new errors remain in the set. */
 static uint64_t match_errors(const struct watch *w, size_t i, struct error_set *errors,
                              struct incident_context all, int64_t now) {
@@ -110,7 +104,8 @@ static uint64_t match_errors(const struct watch *w, size_t i, struct error_set *
     size_t count = 0;
     uint64_t first = 0;
     for (size_t n = 0; n < ALERT_CAUSES_SHOWN && errors->hashes[n] != 0; n++) {
-        const uint64_t id = find_joinable(w, i, errors->hashes[n], all, now);
+        const uint64_t own = find_in(w, w, i, errors->hashes[n], all.engine, now);
+        const uint64_t id = own != 0 ? own : find_shared(w, i, errors->hashes[n], all, now);
         if (id == 0)
             unmatched.hashes[count++] = errors->hashes[n];
         first = n == 0 ? id : first;
@@ -135,7 +130,8 @@ struct incident_parts incident_parts_of(struct watch *w, size_t i) {
 }
 
 static uint64_t new_id(const struct watch *w, const struct incident *part, int64_t now) {
-    const uint64_t seed[] = {(uint64_t)now, part->kind, part->receiver, part->cause};
+    const uint64_t seed[] = {(uint64_t)now, part->kind, part->receiver, part->cause,
+                             part->is_approval};
     return hash64(span_of(seed, sizeof seed), hash64(watch_name(w), 0)) | 1;
 }
 
@@ -198,14 +194,10 @@ uint64_t incident_open_approval(struct watch *w, size_t i, int64_t now) {
             return incident->id;
         }
     }
-    const uint64_t seed[] = {(uint64_t)now, receiver};
-    const uint64_t id = hash64(span_of(seed, sizeof seed), hash64(watch_name(w), 0)) | 1;
-    (void)alert_state_add(&w->state, (struct incident){.id = id,
-                                                       .receiver = receiver,
-                                                       .kind = ALERT_REDRIVE_STOPPED,
-                                                       .is_approval = true,
-                                                       .until = now});
-    return id;
+    struct incident part = {
+        .receiver = receiver, .kind = ALERT_REDRIVE_STOPPED, .is_approval = true, .until = now};
+    part.id = new_id(w, &part, now);
+    return alert_state_add(&w->state, part)->id;
 }
 
 /* -- failing causes -------------------------------------------------------------------------- */

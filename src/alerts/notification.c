@@ -5,13 +5,6 @@
 #include "base/logging.h"
 #include "engine/alert_state.h"
 
-enum notification_state {
-    NOTIFICATION_DUE,
-    NOTIFICATION_SENT,
-    NOTIFICATION_CLEARING,
-    NOTIFICATION_RESOLVED,
-};
-
 const struct queue_view *notifier_queue(struct notifier *n) {
     if (!n->has_queue)
         n->has_queue = engine_queue(n->all.engine, watch_name(n->watch), &n->queue) == OK;
@@ -46,14 +39,12 @@ static uint64_t enqueue(struct notifier *n, const struct alert *alert, struct al
 /* -- due and sent ---------------------------------------------------------------------------- */
 
 /* `sent_at` is 0 before the first notification. One from before a restore may have been resolved after the backup. */
-static enum notification_state delivery_state(const struct notifier *n,
-                                              const struct notification_kind *kind, size_t i,
-                                              int64_t sent_at, uint64_t message_id) {
-    const bool is_due = sent_at == 0 || (n->now < sent_at && !kind->ignores_clock_reset) ||
-                        n->now - sent_at >= n->watch->alerts->items[i].repeat_ms ||
-                        engine_predates_restore(n->all.engine, n->now, sent_at) ||
-                        alerts_post_is_lost(n->all.engine, message_id, sent_at, n->now);
-    return is_due ? NOTIFICATION_DUE : NOTIFICATION_SENT;
+static bool is_notification_due(const struct notifier *n, const struct notification_kind *kind,
+                                size_t i, int64_t sent_at, uint64_t message_id) {
+    return sent_at == 0 || (n->now < sent_at && !kind->ignores_clock_reset) ||
+           n->now - sent_at >= n->watch->alerts->items[i].repeat_ms ||
+           engine_predates_restore(n->all.engine, n->now, sent_at) ||
+           alerts_post_is_lost(n->all.engine, message_id, sent_at, n->now);
 }
 
 static uint64_t trigger(struct notifier *n, size_t i, struct alert_route route, struct span body) {
@@ -71,8 +62,8 @@ static void send_condition(struct notifier *n, const struct notification_kind *k
     struct alert_told *history = &n->watch->told[i];
     uint64_t *last_id = kind->is_approval ? &history->approval_message_id : &history->message_id;
     const int64_t sent_at = kind->is_approval ? history->approval_at : history->at;
-    const bool is_due = !notifier_is_snoozed(n) &&
-                        delivery_state(n, kind, i, sent_at, *last_id) == NOTIFICATION_DUE;
+    const bool is_due =
+        !notifier_is_snoozed(n) && is_notification_due(n, kind, i, sent_at, *last_id);
     struct buf body = {.max = ALERT_BODY_MAX};
     const size_t count = kind->condition.evaluate(n, i, is_due, &body);
     if (count > 0) {
@@ -106,7 +97,7 @@ static void mark_sent(struct notifier *n, uint64_t id, uint64_t message_id) {
 
 void notification_send(struct notifier *n, const struct notification_kind *kind, size_t i,
                        struct incident *x) {
-    const bool is_due = delivery_state(n, kind, i, x->until, x->message_id) == NOTIFICATION_DUE;
+    const bool is_due = is_notification_due(n, kind, i, x->until, x->message_id);
     if (!kind->subjects.must_send(n, i, x, is_due))
         return;
     struct buf body = {.max = ALERT_BODY_MAX};
@@ -197,36 +188,35 @@ static bool send_recovery(struct notifier *n, const struct notification_kind *ki
 }
 
 /* For an incident whose alert or queue is gone. `receiver` is NULL if it is not known any more. */
-static enum notification_state end_orphan(struct notifier *n, const struct notification_kind *kind,
-                                          const struct alert *receiver, const struct incident *x) {
+static bool end_orphan(struct notifier *n, const struct notification_kind *kind,
+                       const struct alert *receiver, const struct incident *x) {
     if (receiver == NULL) {
         log_warn(
             "the alert of the incident %s is gone: if it is open at your pager, resolve it there",
             incident_key_of(x->id).text);
-        return NOTIFICATION_RESOLVED;
+        return true;
     }
     if (has_incidents(kind, receiver))
         alerts_post_retire(n->all.post, receiver);
-    return close_incident(n, kind, receiver, x) ? NOTIFICATION_RESOLVED : NOTIFICATION_CLEARING;
+    return close_incident(n, kind, receiver, x);
 }
 
 /* After a restart with other settings, the receiver may remain with another kind of alert. */
-static enum notification_state end_without_alert(struct notifier *n,
-                                                 const struct notification_kind *kind,
-                                                 const struct incident *x) {
+static bool end_without_alert(struct notifier *n, const struct notification_kind *kind,
+                              const struct incident *x) {
     const struct alert *receiver = alert_list_find_receiver(n->watch->alerts, x->receiver);
-    const enum notification_state state = end_orphan(n, kind, receiver, x);
+    const bool is_closed = end_orphan(n, kind, receiver, x);
     const struct span queue = watch_name(n->watch);
-    if (receiver != NULL && state == NOTIFICATION_RESOLVED)
+    if (receiver != NULL && is_closed)
         log_warn(
             "the incident %s is closed because its alert %s is gone: check the queue %.*s, which may not have recovered",
             incident_key_of(x->id).text, alert_kind_name(x->kind), (int)queue.n,
             (const char *)queue.p);
-    return state;
+    return is_closed;
 }
 
-static enum notification_state advance(struct notifier *n, const struct notification_kind *kind,
-                                       struct incident *x) {
+/* Returns true once the incident is resolved. */
+static bool advance(struct notifier *n, const struct notification_kind *kind, struct incident *x) {
     struct watch *w = n->watch;
     const int i = alert_list_find(w->alerts, x->kind, x->receiver);
     const struct alert *retired = i < 0 ? alerts_post_find_retired(n->all.post, x->receiver) : NULL;
@@ -236,7 +226,7 @@ static enum notification_state advance(struct notifier *n, const struct notifica
         return end_without_alert(n, kind, x);
     if (kind->persists(n, (size_t)i, x)) {
         x->clear_since = 0;
-        return NOTIFICATION_SENT;
+        return false;
     }
     const bool is_of_queue = watch_name(w).n > 0;
     if (is_of_queue && notifier_queue(n) == NULL)
@@ -244,23 +234,23 @@ static enum notification_state advance(struct notifier *n, const struct notifica
     if (x->clear_since == 0 || x->clear_since > n->now)
         x->clear_since = n->now;
     if (n->now - x->clear_since < kind->clear_ms)
-        return NOTIFICATION_CLEARING;
+        return false;
     if (i < 0)
         return end_orphan(n, kind, NULL, x);
     const bool is_stored = send_recovery(n, kind, (size_t)i, x);
     n->has_queue = false;
     if (!is_stored)
-        return NOTIFICATION_CLEARING;
+        return false;
     if (kind->repeats_on_return) {
         w->told[i].at = 0;
         w->told[i].opened = n->queue.breaker_opened; /* failed probes belong to this incident */
     }
-    return NOTIFICATION_RESOLVED;
+    return true;
 }
 
 bool notification_review(struct notifier *n, const struct notification_kind *kind, size_t index) {
     struct alert_state *state = &n->watch->state;
-    if (advance(n, kind, &state->incidents[index]) != NOTIFICATION_RESOLVED)
+    if (!advance(n, kind, &state->incidents[index]))
         return false;
     alert_state_remove(state, index);
     return true;
@@ -273,6 +263,6 @@ void notification_retire(struct notifier *n, const struct notification_kind *kin
     const int i = alert_list_find(w->alerts, x->kind, x->receiver);
     if (i < 0 || alert_list_find(next, x->kind, x->receiver) >= 0)
         return;
-    if (end_orphan(n, kind, &w->alerts->items[i], x) == NOTIFICATION_RESOLVED)
+    if (end_orphan(n, kind, &w->alerts->items[i], x))
         alert_state_remove(&w->state, index);
 }

@@ -101,10 +101,8 @@ static void put_alert(const struct json *receiver, enum alert_kind kind, bool is
     if (format == ALERT_PAGERDUTY && json_get(receiver, "url") == NULL)
         member_put_text(w, "url", span_str(PAGERDUTY_URL));
     if ((format == ALERT_PAGERDUTY || format == ALERT_JSON) && kind == ALERT_OBJECTIVE &&
-        json_get(receiver, "share_incidents") == NULL) {
-        json_name(w, "share_incidents");
-        json_put_bool(w, true);
-    }
+        json_get(receiver, "share_incidents") == NULL)
+        member_put_flag(w, "share_incidents", true);
     json_end(w, '}');
 }
 

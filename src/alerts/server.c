@@ -295,10 +295,8 @@ static void save(struct server_alerts *s) {
         put_problem(&w, p);
         incident_write_common(incident, &w);
         member_put_number(&w, "since", (uint64_t)p->since);
-        if (incident->has_shared_page) {
-            json_name(&w, "shared");
-            json_put_bool(&w, true);
-        }
+        if (incident->has_shared_page)
+            member_put_flag(&w, "shared", true);
         json_end(&w, '}');
     }
     if (s->backups.since != 0) {

@@ -48,8 +48,7 @@ uint64_t incident_key_parse(struct span text) {
 
 void incident_put_key(struct json_writer *w, uint64_t id, bool is_resolved) {
     member_put_text(w, "key", span_str(incident_key_of(id).text));
-    json_name(w, "resolved");
-    json_put_bool(w, is_resolved);
+    member_put_flag(w, "resolved", is_resolved);
 }
 
 void incident_put_member(struct json_writer *w, uint64_t id, bool is_resolved) {
@@ -186,10 +185,8 @@ static void write_incident(const struct incident *incident, struct json_writer *
     incident_write_common(incident, w);
     member_put_text(w, "kind", span_str(alert_kind_name(incident->kind)));
     member_put_number(w, "since", (uint64_t)incident->since);
-    if (incident->is_approval) {
-        json_name(w, "approval");
-        json_put_bool(w, true);
-    }
+    if (incident->is_approval)
+        member_put_flag(w, "approval", true);
     if (incident->cause != 0) {
         alert_id_put(w, "cause", incident->cause);
         alert_id_put(w, "error", incident->errors.hashes[0]);
@@ -199,14 +196,10 @@ static void write_incident(const struct incident *incident, struct json_writer *
         alert_id_put(w, "objective", incident->objective_id);
     if (incident->kind == ALERT_OBJECTIVE)
         member_put_text(w, "about", span_str(incident_kind_name(incident->objective_kind)));
-    if (incident->is_snoozed) {
-        json_name(w, "snoozed");
-        json_put_bool(w, true);
-    }
-    if (incident->is_recurrence) {
-        json_name(w, "recurrence");
-        json_put_bool(w, true);
-    }
+    if (incident->is_snoozed)
+        member_put_flag(w, "snoozed", true);
+    if (incident->is_recurrence)
+        member_put_flag(w, "recurrence", true);
     json_end(w, '}');
 }
 

@@ -44,6 +44,11 @@ static inline void member_put_text(struct json_writer *w, const char *name, stru
     json_put_string(w, text);
 }
 
+static inline void member_put_flag(struct json_writer *w, const char *name, bool value) {
+    json_name(w, name);
+    json_put_bool(w, value);
+}
+
 static inline void member_put_number(struct json_writer *w, const char *name, uint64_t value) {
     json_name(w, name);
     json_put_u64(w, value);
