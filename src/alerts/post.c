@@ -5,6 +5,7 @@
 #include "alerts/digest.h"
 #include "alerts/formats.h"
 #include "alerts/triggers.h"
+#include "base/hash.h"
 #include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -19,7 +20,6 @@
 #include "service/service.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -36,16 +36,21 @@
 #define DIAGNOSIS_POLL_MS 10
 #define DIAGNOSED_PER_DIGEST 5
 #define WAVE_POLL_MS 50
-#define RETIRED_MAX 64
-#define DISTRUSTED_MAX 8
+#define RING_SIZE 64
 #define TEST_KIND "test"
+
+/* A trigger for PagerDuty. `queue` is a hash of the name. */
+struct trigger {
+    uint64_t key, queue;
+    int64_t raised_at;
+};
 
 /* A destination that has claimed alerts, or that has asked for a pause. */
 struct receiver {
     struct webhook_call call; /* first */
     LIST_ENTRY(receiver) link;
     struct alerts_post *post;
-    char *name; /* see receiver_name */
+    char *name; /* see need_receiver */
     struct alert_backlog backlog;
     unsigned eligible;     /* alerts that the next call may combine; 0: not decided yet */
     int64_t waiting_since; /* for their diagnoses; by loop_now */
@@ -54,6 +59,7 @@ struct receiver {
     int64_t retry_ms;      /* if that call fails; 0 leaves the delay to the policy */
     int64_t paused_at, pause_ms;
     struct failing_receiver identity; /* of the current call */
+    struct trigger trigger;           /* likewise; its key is 0 for any other call */
 };
 
 struct alerts_post {
@@ -65,17 +71,18 @@ struct alerts_post {
     struct alerts_lookup lookup;
     struct alert_order order;
     struct reachability reachability;
-    struct alert *retired; /* a ring of RETIRED_MAX, or NULL */
-    size_t retired_count;
     struct trusted_origins trusted;
-    struct url_origin distrusted[DISTRUSTED_MAX]; /* a ring of those that reloads have removed */
-    size_t distrusted_count;
+    /* Rings, which keep their newest entries: */
+    struct alert *retired;                   /* NULL before the first */
+    struct url_origin distrusted[RING_SIZE]; /* those that reloads have removed */
+    struct trigger accepted[RING_SIZE];      /* the latest of each open key */
+    size_t retired_count, distrusted_count, accepted_count;
 };
 
 /* -- in -------------------------------------------------------------------------------------- */
 
 const struct alert *alerts_post_find_retired(const struct alerts_post *p, uint64_t receiver) {
-    for (size_t i = 0; i < p->retired_count && i < RETIRED_MAX; i++) {
+    for (size_t i = 0; i < p->retired_count && i < RING_SIZE; i++) {
         if (alert_receiver_id(&p->retired[i]) == receiver)
             return &p->retired[i];
     }
@@ -113,10 +120,9 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
         alert_id_put(&w, "problem", route->problem);
     if (route->is_notice)
         member_put_text(&w, "notice", span_str("true"));
-    json_name(&w, "kind");
-    json_put_str(&w, route->is_test ? TEST_KIND : alert_kind_name(alert->kind));
-    json_name(&w, "queue");
-    json_put_string(&w, queue);
+    member_put_text(&w, "kind",
+                    span_str(route->is_test ? TEST_KIND : alert_kind_name(alert->kind)));
+    member_put_text(&w, "queue", queue);
     json_end(&w, '}');
     const struct message_new item = {.payload = body,
                                      .headers = buf_span(&headers),
@@ -147,10 +153,9 @@ bool alerts_post_is_lost(struct engine *e, uint64_t message_id, int64_t raised_a
 void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {
     const struct alert *known = alerts_post_find_retired(p, alert_receiver_id(alert));
     if (p->retired == NULL)
-        p->retired = mem_alloc(RETIRED_MAX * sizeof *p->retired);
+        p->retired = mem_alloc(RING_SIZE * sizeof *p->retired);
     /* A known receiver may have a new secret. */
-    const size_t i =
-        known != NULL ? (size_t)(known - p->retired) : p->retired_count++ % RETIRED_MAX;
+    const size_t i = known != NULL ? (size_t)(known - p->retired) : p->retired_count++ % RING_SIZE;
     p->retired[i] = *alert;
 }
 
@@ -171,6 +176,20 @@ static void fail(struct dispatch *d, enum dispatch_result result, const char *er
                                              .error_class = span_str(error_class),
                                              .error = span_str(error)};
     dispatch_complete(d, &outcome);
+}
+
+static void succeed(struct dispatch *d, const char *detail) {
+    dispatch_complete(
+        d, &(struct dispatch_outcome){.result = DISPATCH_SUCCEEDED, .detail = span_str(detail)});
+}
+
+static void defer(struct dispatch *d, int64_t delay_ms) {
+    dispatch_complete(
+        d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = delay_ms});
+}
+
+static bool is_resolution(const struct json *headers) {
+    return span_equal_str(member_text(headers, "action"), "resolve");
 }
 
 static bool is_test(const struct json *headers) {
@@ -198,7 +217,7 @@ static const struct alert *find_alert(const struct alerts_post *p, const struct 
 
 bool alerts_post_has_receiver(const struct alerts_post *p, const struct json *headers) {
     return find_alert(p, p->lookup.find(p->lookup.ctx, member_text(headers, "queue")), headers,
-                      span_equal_str(member_text(headers, "action"), "resolve")) != NULL;
+                      is_resolution(headers)) != NULL;
 }
 
 struct reachability *alerts_post_reachability(struct alerts_post *p) {
@@ -208,7 +227,7 @@ struct reachability *alerts_post_reachability(struct alerts_post *p) {
 /* A pager that a reload has replaced still gets the resolutions of its incidents. */
 static bool is_trusted(const struct alerts_post *p, const struct url_origin *origin,
                        bool resolves) {
-    for (size_t i = 0; resolves && i < MIN(p->distrusted_count, DISTRUSTED_MAX); i++) {
+    for (size_t i = 0; resolves && i < MIN(p->distrusted_count, RING_SIZE); i++) {
         if (url_origin_equal(&p->distrusted[i], origin))
             return true;
     }
@@ -270,8 +289,7 @@ static struct queued_alert read_alert(const struct alerts_post *p, const struct 
     struct watch *w = p->lookup.find(p->lookup.ctx, member_text(headers, "queue"));
     struct alert_event event = {.document = m.payload,
                                 .incident = alert_id_get(headers, "incident"),
-                                .resolves =
-                                    span_equal_str(member_text(headers, "action"), "resolve")};
+                                .resolves = is_resolution(headers)};
     event.alert = is_test(headers)
                       ? p->lookup.find_test(p->lookup.ctx, dispatch_message_id(d),
                                             alert_id_get(headers, "receiver"), event.resolves)
@@ -353,9 +371,16 @@ static bool send_first(struct receiver *r, struct queued_alert first) {
 /* A test message never becomes a dead letter, which a redrive could turn into a page. */
 static void end_test_message(struct alerts_post *p, struct dispatch *d, const char *detail) {
     const uint64_t id = dispatch_message_id(d);
-    dispatch_complete(
-        d, &(struct dispatch_outcome){.result = DISPATCH_SUCCEEDED, .detail = span_str(detail)});
+    succeed(d, detail);
     p->lookup.record_test(p->lookup.ctx, id, NULL, NULL);
+}
+
+static struct trigger *find_accepted(struct alerts_post *p, uint64_t key) {
+    for (struct trigger *t = p->accepted; key != 0 && t < p->accepted + RING_SIZE; t++) {
+        if (t->key == key)
+            return t;
+    }
+    return NULL;
 }
 
 /* Returns false if it completed the dispatch instead. */
@@ -369,20 +394,25 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
         return false;
     }
     if (s->draining || s->is_outbound_off || pause_ms > 0) {
-        dispatch_complete(
-            d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = pause_ms});
+        defer(d, pause_ms);
         return false;
     }
     const struct queued_alert first = read_alert(p, d);
     const struct alert_event event = first.event;
+    struct trigger *open = find_accepted(p, event.incident);
+    if (open != NULL && event.resolves) /* even a call that fails may take effect */
+        open->key = 0;
+    const bool is_trigger = event.incident != 0 && !event.resolves && !is_test_message;
+    r->trigger = (struct trigger){is_trigger ? event.incident : 0, hash64(first.queue, 0),
+                                  r->backlog.items[0].raised_at};
     if (event.alert == NULL)
         fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more", 0);
-    else if (event.alert->format == ALERT_PAGERDUTY && !event.resolves && !is_test_message &&
-             alert_state_find(&first.watch->state, event.incident) == NULL)
+    else if (is_trigger && alert_state_find(&first.watch->state, event.incident) == NULL)
         /* A retry that followed the resolution would open an incident that nothing resolves. */
-        dispatch_complete(d, &(struct dispatch_outcome){
-                                 .result = DISPATCH_SUCCEEDED,
-                                 .detail = span_str("not sent: the incident is already resolved")});
+        succeed(d, "not sent: the incident is already resolved");
+    else if (is_trigger && open != NULL && open->queue != r->trigger.queue &&
+             r->trigger.raised_at - open->raised_at < event.alert->repeat_ms)
+        succeed(d, "not sent: another queue has opened the incident");
     else if (!send_first(r, first))
         fail(d, DISPATCH_REJECTED, "Transfer", "the URL is invalid", 0);
     else
@@ -414,16 +444,12 @@ static bool withhold(struct alerts_post *p, const struct claimed_alert *a) {
             queued.event.alert->format == ALERT_JSON)
             keep_key_open(&queued, a->position.resolved_key);
         alert_order_remove(&p->order, a->position);
-        dispatch_complete(a->dispatch,
-                          &(struct dispatch_outcome){
-                              .result = DISPATCH_SUCCEEDED,
-                              .detail = span_str("not sent: the state has changed since")});
+        succeed(a->dispatch, "not sent: the state has changed since");
         return true;
     }
     if (!is_recovery || opposites.wait_ms == 0)
         return false;
-    dispatch_complete(a->dispatch, &(struct dispatch_outcome){.result = DISPATCH_RELEASED,
-                                                              .delay_ms = opposites.wait_ms});
+    defer(a->dispatch, opposites.wait_ms);
     return true;
 }
 
@@ -500,6 +526,18 @@ static void fail_call(struct receiver *r) {
              error, r->retry_ms);
 }
 
+static void accept_call(struct receiver *r) {
+    struct alerts_post *p = r->post;
+    struct trigger *open = find_accepted(p, r->trigger.key);
+    if (r->trigger.key != 0)
+        *(open != NULL ? open : &p->accepted[p->accepted_count++ % RING_SIZE]) = r->trigger;
+    reachability_note_success(&p->reachability, r->identity.id);
+    for (unsigned i = 0; i < r->sending; i++) {
+        alert_order_remove(&p->order, r->backlog.items[i].position);
+        succeed(backlog_at(r, i), "");
+    }
+}
+
 /* Returns true if it has completed the message. After a failure, only the resolution of an incident is tried again. */
 static bool finish_test_call(struct receiver *r) {
     struct alerts_post *p = r->post;
@@ -517,18 +555,13 @@ static bool finish_test_call(struct receiver *r) {
 static void on_call_done(struct webhook_call *call) {
     struct receiver *r = (struct receiver *)call;
     const bool is_completed = r->backlog.items[0].is_test && finish_test_call(r);
-    const struct webhook_result *result = &call->result;
-    const bool has_failed = !result->is_cancelled && result->error_class[0] != '\0';
-    const struct dispatch_outcome outcome = {.result = result->is_cancelled ? DISPATCH_RELEASED
-                                                                            : DISPATCH_SUCCEEDED};
-    if (has_failed && !is_completed)
+    if (alert_call_error_class(call)[0] == '\0') {
+        accept_call(r);
+    } else if (!is_completed && !call->result.is_cancelled) {
         fail_call(r);
-    if (!has_failed && !result->is_cancelled)
-        reachability_note_success(&r->post->reachability, r->identity.id);
-    for (unsigned i = 0; !has_failed && !is_completed && i < r->sending; i++) {
-        if (!result->is_cancelled)
-            alert_order_remove(&r->post->order, r->backlog.items[i].position);
-        dispatch_complete(backlog_at(r, i), &outcome);
+    } else {
+        for (unsigned i = 0; !is_completed && i < r->sending; i++)
+            defer(backlog_at(r, i), 0);
     }
     alert_backlog_remove(&r->backlog, 0, r->sending);
     r->sending = r->eligible = 0;
@@ -536,11 +569,9 @@ static void on_call_done(struct webhook_call *call) {
     advance(r);
 }
 
-static struct span receiver_name(const struct json *headers) {
-    return member_text(headers, json_get(headers, "url") != NULL ? "url" : "receiver");
-}
-
-static struct receiver *need_receiver(struct alerts_post *p, struct span name) {
+static struct receiver *need_receiver(struct alerts_post *p, const struct json *headers) {
+    const struct span name =
+        member_text(headers, json_get(headers, "url") != NULL ? "url" : "receiver");
     for (struct receiver *r = LIST_FIRST(&p->receivers); r != NULL; r = LIST_NEXT(r, link)) {
         if (span_equal_str(name, r->name))
             return r;
@@ -566,14 +597,12 @@ static enum alert_wave wave_of(const struct alerts_post *p, const struct json *h
 static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct message_view *m) {
     (void)now;
     struct alerts_post *p = ctx;
-    struct json_error ignored;
-    struct json *headers = json_parse(m->headers, &ignored);
-    struct receiver *r = need_receiver(p, receiver_name(headers));
+    struct json *headers = json_parse_stored(m->headers);
+    struct receiver *r = need_receiver(p, headers);
     const struct alert_position position = alert_position_of(m->id, m->headers, m->payload);
     alert_order_add(&p->order, position); /* it may have been redriven */
     if (r->backlog.count == ALERT_BACKLOG_MAX)
-        dispatch_complete(
-            d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = DEFER_MS});
+        defer(d, DEFER_MS);
     else
         r->backlog.items[r->backlog.count++] =
             (struct claimed_alert){.dispatch = d,
@@ -627,7 +656,7 @@ void alerts_post_start(struct alerts_post *p) {
 void alerts_post_configure(struct alerts_post *p, const struct alert_routing *routing) {
     for (size_t i = 0; i < p->trusted.count; i++) {
         if (!trusted_origins_contain(&routing->trusted, &p->trusted.items[i]))
-            p->distrusted[p->distrusted_count++ % DISTRUSTED_MAX] = p->trusted.items[i];
+            p->distrusted[p->distrusted_count++ % RING_SIZE] = p->trusted.items[i];
     }
     p->trusted = routing->trusted;
     const struct address_rules rules = {.level = routing->allows_private ? ADDRESSES_ANY

@@ -160,8 +160,8 @@ def test_an_outage_is_one_incident_until_the_last_queue_recovers(serve, endpoint
         advance(client, i + 1)
     fail(client.queue("other"))
     advance(client, 20)
-    *outage, other = (take(endpoint)["dedup_key"] for _ in range(11))
-    assert len(set(outage)) == 1 and other not in outage
+    outage, other = (take(endpoint)["dedup_key"] for _ in range(2))
+    assert other != outage
     for queue, letter in zip(queues[:-1], letters[:-1], strict=True):
         queue.discard(letter)
     restart(client, 30)
@@ -169,7 +169,7 @@ def test_an_outage_is_one_incident_until_the_last_queue_recovers(serve, endpoint
     assert "resolve" not in actions(client)
     queues[-1].discard(letters[-1])
     advance(client, 200)
-    assert ["nixie-" + m["headers"]["incident"] for m in raised(client) if m["headers"]["action"] == "resolve"] == outage[:1]
+    assert ["nixie-" + m["headers"]["incident"] for m in raised(client) if m["headers"]["action"] == "resolve"] == [outage]
 
 
 @pytest.mark.parametrize("target", [None, {"queue": "dlq"}])

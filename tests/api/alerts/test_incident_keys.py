@@ -10,6 +10,7 @@ from lib.on_call import DIE, SUCCEED
 from lib.receivers import HOUR, MINUTE
 from lib.webhooks import Endpoint, reload
 
+PAGERDUTY = {"format": "pagerduty", "routing_key": "0" * 32}
 NO_DEATHS = {"objectives": {"dead_share": 0}}
 PUNCTUAL = {"objectives": {"finish_seconds": HOUR}, "lease_seconds": 12 * HOUR,
             "backoff": {"kind": "fixed", "base_seconds": 2 * HOUR, "jitter": "none"}}
@@ -73,10 +74,69 @@ def test_an_alert_without_a_key_cannot_share_it(new_site, form, kind):
 
 
 def test_the_key_is_that_of_pagerduty(new_site):
-    site = new_site(format="pagerduty", routing_key="0" * 32)
+    site = new_site(**PAGERDUTY)
     fail_in(site, orders="KeyError")
     [event] = bodies(site.pager)
     assert event["dedup_key"] == event["payload"]["custom_details"]["incident"]["key"]
+
+
+def pagerduty_events(site):
+    """The action of each, or the queue of a trigger."""
+    return [event["payload"]["source"] if "payload" in event else event["event_action"] for event in bodies(site.pager)]
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_pagerduty_gets_one_trigger_and_one_resolution_for_a_shared_key(new_site, is_deleted):
+    def end(*names):
+        for name in names:
+            site.client.queue(name).delete(discard=True) if is_deleted else site.discard(name)
+        site.run(1, 1, 1)
+    site, others = new_site(**PAGERDUTY), [f"q{i}" for i in range(40)]
+    fail_in(site, first="KeyError")
+    fail_in(site, **dict.fromkeys(others, "KeyError"), unrelated="OSError")
+    end("first")
+    fail_in(site, last="KeyError")
+    end(*others)
+    assert pagerduty_events(site) == ["first", "unrelated"]
+    end("last")
+    fail_in(site, first="KeyError")
+    assert pagerduty_events(site) == ["first", "unrelated", "resolve", "first"]
+    first, _, resolution, again = (event["dedup_key"] for event in bodies(site.pager))
+    assert first == resolution != again
+
+
+@pytest.mark.parametrize("fate", ["waits", "dies", "recovers", "is deleted", "restarts"])
+def test_a_trigger_that_pagerduty_has_not_accepted_holds_back_no_other(new_site, fate):
+    site = new_site(**PAGERDUTY)
+    site.client.queue("nixie.alerts").put(max_retries=1 if fate == "dies" else 10, backoff=PUNCTUAL["backoff"])
+    site.pager.status = 500
+    fail_in(site, first="KeyError")
+    site.client.queue("nixie.alerts").pause()
+    fail_in(site, second="KeyError", third="KeyError")
+    assert pagerduty_events(site) == ["first"]
+    if fate == "recovers":
+        site.discard("first")
+    if fate == "is deleted":
+        site.client.queue("first").delete(discard=True)
+    if fate == "restarts":
+        site.restart()
+    site.pager.status = 200
+    site.client.queue("nixie.alerts").resume()
+    site.run(1, 1)
+    assert pagerduty_events(site) in (["first", "second"], ["first", "third"])
+    site.run(3 * HOUR, 1)
+    assert len(site.pager.received) == 2
+
+
+def test_a_shared_key_is_repeated_once_in_each_interval(new_site):
+    site = new_site(**PAGERDUTY, repeat_seconds=HOUR)
+    for name in "first", "second", "third":
+        fail_in(site, **{name: "KeyError"})
+    site.run(*[20 * MINUTE] * 3)
+    assert len(site.pager.received) == 2
+    site.discard(pagerduty_events(site)[-1])
+    site.run(*[20 * MINUTE] * 3)
+    assert len(site.pager.received) == 3 and "resolve" not in pagerduty_events(site)
 
 
 def test_a_delayed_page_does_not_reopen_a_resolved_key(new_site):
@@ -110,7 +170,7 @@ def test_a_deleted_queue_resolves_the_key_that_it_held_open(new_site):
     assert closure.keys() == recovery.keys() and site.open_keys() == set()
 
 
-@pytest.mark.parametrize("members", [{}, {"format": "pagerduty", "routing_key": "0" * 32}])
+@pytest.mark.parametrize("members", [{}, PAGERDUTY])
 def test_many_deleted_queues_resolve_all_their_keys(new_site, members):
     """The alerts of only 32 queues are brought up to date in each pass."""
     site = new_site(share_incidents=False, **members)

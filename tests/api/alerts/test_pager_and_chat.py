@@ -107,7 +107,7 @@ def test_queues_share_an_incident_at_the_pager(serve, pager, members, incidents)
     put(line, "orders")
     put(line, "mail")
     kill_messages(line, "orders", "mail")
-    assert len(events(pager)) == 2 and len(set(events(pager))) == incidents
+    assert len(events(pager)) == len(set(events(pager))) == incidents
 
 
 def test_own_alerts_add_to_the_inherited_ones_and_replace_their_kind(serve, pager, chat, other):
