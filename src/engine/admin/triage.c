@@ -132,9 +132,7 @@ void triage_end_acknowledgements(struct engine *e, struct queue *q, int64_t now)
         group_set_state(&image, GROUP_OPEN, now);
         if (!log_has_room(e->log, LOG_USE_OPTIONAL, group_bytes(&image)))
             return;
-        log_frame_begin(e->log, group_bytes(&image));
-        append_group(e, &image);
-        log_frame_end(e->log);
+        emit_group(e, &image);
     }
     q->must_review_acknowledgements = false;
 }

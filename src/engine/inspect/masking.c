@@ -440,9 +440,7 @@ static enum err retitle(struct engine *e, const struct group *g, const struct sl
         return OK;
     if (!log_has_room(e->log, LOG_USE_CLAIM, group_bytes(&image)))
         return ERR_DISK_FULL;
-    log_frame_begin(e->log, group_bytes(&image));
-    append_group(e, &image);
-    log_frame_end(e->log);
+    emit_group(e, &image);
     return OK;
 }
 

@@ -111,6 +111,10 @@ void emit_queue(struct engine *e, const struct record_queue *r) {
     emit_record(e, &(struct any_record){RECORD_QUEUE, .queue = *r});
 }
 
+void emit_group(struct engine *e, const struct record_group *r) {
+    emit_record(e, &(struct any_record){RECORD_GROUP, .group = *r});
+}
+
 /* -- records about messages, with hand-written codecs ---------------------------------------- */
 
 static bool may_have_uid(const struct record_message *r) {

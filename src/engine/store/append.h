@@ -41,6 +41,7 @@ void emit_state(struct engine *e, const struct record_state *r);
 /* Like emit_state. If the event is a failure and the log is not nearly full, the history also records why it was free. */
 void emit_excused_state(struct engine *e, const struct record_state *r, enum excuse excuse);
 void emit_queue(struct engine *e, const struct record_queue *r);
+void emit_group(struct engine *e, const struct record_group *r);
 /* One message: joins those before it, when nothing else was written since. A verb sets e->run to 0, then
  * differs in the ids only. */
 void emit_run(struct engine *e, uint64_t id, struct record_run *r);

@@ -182,12 +182,6 @@ static const struct group *current_cause(struct engine *e) {
     return NULL;
 }
 
-void emit_group(struct engine *e, const struct record_group *image) {
-    log_frame_begin(e->log, group_bytes(image));
-    append_group(e, image);
-    log_frame_end(e->log);
-}
-
 bool regroup_must_wait(const struct engine_state *st) {
     for (uint32_t i = 0; i < st->job_count; i++) {
         const struct record_job *j = &st->jobs[i]->image;

@@ -23,6 +23,3 @@ bool regroup_choose(struct engine *e, int64_t now, const struct slot *s, enum re
 void regroup_move(struct engine *e, int64_t now, const struct slot *s, struct group_choice *choice);
 /* A new cause continues the work on the old one. An existing cause only fills its gaps. */
 void regroup_hand_over(const struct record_group *old, bool is_new, struct record_group *image);
-
-/* Appends a group in a frame of its own. */
-void emit_group(struct engine *e, const struct record_group *image);
