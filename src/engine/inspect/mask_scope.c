@@ -226,12 +226,11 @@ bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *s
     return true;
 }
 
-size_t mask_links(const struct queue *q, const struct record_queue *tombstone,
-                  struct record_topic_key *ret) {
+void mask_links(const struct queue *q, const struct record_queue *tombstone,
+                struct record_topic_key ret[static MASK_LINKS]) {
     uint64_t name_id = legacy_key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
     ret[0] = (struct record_topic_key){link_key("heir", name_id), tombstone->queue, LINK_UNTIL};
     ret[1] = (struct record_topic_key){link_key("name", q->number), name_id, LINK_UNTIL};
-    return 2;
 }
 
 bool queue_is_tombstone(const struct queue *q) {

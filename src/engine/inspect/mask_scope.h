@@ -37,7 +37,8 @@ struct span mask_carry(const struct engine *e, const struct message_view *before
 bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *storage,
                     struct record_queue *ret);
 /* Trails name a queue by its number, which ends with it. These records lead from that number to an id of
- * the name, and from there to the name's latest tombstone. Writes two, and returns their count. */
-size_t mask_links(const struct queue *q, const struct record_queue *tombstone,
-                  struct record_topic_key *ret);
+ * the name, and from there to the name's latest tombstone. */
+enum { MASK_LINKS = 2 };
+void mask_links(const struct queue *q, const struct record_queue *tombstone,
+                struct record_topic_key ret[static MASK_LINKS]);
 bool queue_is_tombstone(const struct queue *q);

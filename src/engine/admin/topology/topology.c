@@ -259,9 +259,11 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
     buf_init(&texts, SIZE_MAX);
     const struct queue *q = queue_by_number(&e->st, r->queue);
     bool has_tombstone = r->dropping && mask_tombstone(e, q, &texts, &tombstone);
-    struct record_topic_key links[2];
-    size_t link_count = has_tombstone ? mask_links(q, &tombstone, links) : 0;
-    bytes += has_tombstone ? queue_bytes(&tombstone) + link_count * topic_key_bytes() : 0;
+    struct record_topic_key links[MASK_LINKS];
+    if (has_tombstone) {
+        mask_links(q, &tombstone, links);
+        bytes += queue_bytes(&tombstone) + MASK_LINKS * topic_key_bytes();
+    }
     struct orphans o;
     orphans_init(&o, 0);
     lose_all_to(&e->st, &o, r->queue, false);
@@ -273,7 +275,7 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
         append_queue(e, r);
         if (has_tombstone)
             append_queue(e, &tombstone);
-        for (size_t i = 0; i < link_count; i++)
+        for (size_t i = 0; has_tombstone && i < MASK_LINKS; i++)
             append_key(e, &links[i]);
         end_with_orphans(e, bytes, &o);
         jobs_wake_for_room(&e->st, queue_by_number(&e->st, r->queue)); /* its limits went, too */
