@@ -293,6 +293,8 @@ static bool is_name_taken(struct node *n, const struct postmark *e, const struct
     return false;
 }
 
+#define LAST_FORMAT_WITHOUT_HEADER_V2 11 /* its nodes refuse header version 2 */
+
 /* N9, for a leader. Release 0.11 would exit too, so the refusal waits until no such node is running. */
 static void refuse_old_node(struct node *n, const struct postmark *e, const struct report *r) {
     if (n->refused != e->sender)
@@ -301,7 +303,7 @@ static void refuse_old_node(struct node *n, const struct postmark *e, const stru
                  r->name, r->version);
     n->refused = e->sender;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++)
-        if (p->report.format == 11 && !node_is_away(n, p))
+        if (p->report.format == LAST_FORMAT_WITHOUT_HEADER_V2 && !node_is_away(n, p))
             return;
     struct postmark beat = control_postmark(n, POSTMARK_BEAT, n->judge.epoch);
     beat.refuses_old_nodes = true;
