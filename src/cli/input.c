@@ -97,13 +97,14 @@ static int hand_out(struct input_lines *in, const struct cli *cli, size_t n, boo
         cli_error(cli, "%s is compressed with gzip; pipe it through zcat", in->name);
         return -1;
     }
-    const struct file_text file = encoding_read(line);
-    if (file.error != NULL && (!in->has_payloads || memchr(line.p, 0, line.n) != NULL)) {
-        cli_error(cli, "%s: line %llu %s", in->name, (unsigned long long)in->count + 1, file.error);
+    const bool is_payload = in->has_payloads && memchr(line.p, 0, line.n) == NULL;
+    const char *error = is_payload ? NULL : encoding_read(line).error;
+    if (error != NULL) {
+        cli_error(cli, "%s: line %llu %s", in->name, (unsigned long long)in->count + 1, error);
         return -1;
     }
     if (in->count == 0)
-        line = file.text;
+        line = encoding_skip_mark(line);
     if (has_newline && line.n > 0 && line.p[line.n - 1] == '\r')
         line.n--;
     *ret_line = line;
