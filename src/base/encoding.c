@@ -1,5 +1,6 @@
 #include "base/encoding.h"
 
+#include <stdio.h>
 #include <string.h>
 
 struct span encoding_skip_mark(struct span s) {
@@ -22,6 +23,12 @@ struct file_text encoding_read(struct span bytes) {
         file.error = text_error(span_of(bytes.p + at, n));
     }
     return file;
+}
+
+struct encoding_problem encoding_describe(struct file_text file) {
+    struct encoding_problem problem;
+    snprintf(problem.text, sizeof problem.text, "line %zu %s", file.line, file.error);
+    return problem;
 }
 
 static bool is_white(uint8_t c) {

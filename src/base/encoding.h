@@ -13,6 +13,12 @@ struct file_text {
 /* Reads the content of a text file. It refuses invalid UTF-8 and NUL bytes, and thereby UTF-16. */
 struct file_text encoding_read(struct span bytes);
 
+struct encoding_problem {
+    char text[80];
+};
+/* "line 3 is not UTF-8; ...", for a file with an error. */
+struct encoding_problem encoding_describe(struct file_text file);
+
 /* The text without a byte order mark. For payloads and requests, which encoding_read must not refuse. */
 struct span encoding_skip_mark(struct span s);
 

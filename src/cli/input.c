@@ -61,8 +61,8 @@ int input_read_text(const struct cli *cli, const char *path, size_t bytes_max, s
     buf_consume(ret, ret->n - file.text.n);
     if (file.error == NULL)
         return -1;
-    cli_error(cli, "%s: line %zu %s", strcmp(path, "-") == 0 ? "standard input" : path, file.line,
-              file.error);
+    cli_error(cli, "%s: %s", strcmp(path, "-") == 0 ? "standard input" : path,
+              encoding_describe(file).text);
     return CLI_FAILED;
 }
 
