@@ -521,6 +521,7 @@ struct server_alerting alerts_describe(const struct alerts *a) {
         const struct reachability *receivers = alerts_post_reachability(a->post);
         facts.failing = receivers->items;
         facts.failing_count = receivers->count;
+        facts.heartbeat_error_class = heartbeat_error_class(a->heartbeat);
         facts.reload_error = a->reload_error;
         facts.alerts = a;
         facts.snoozed_until = alerts_snoozed_until;

@@ -23,16 +23,9 @@ struct delivery_test {
     size_t count;
     struct heartbeat *heartbeat;
     struct delivery_step heartbeat_step; /* skipped if there is none */
-    int64_t hold_ms;
-    delivery_test_done *done; /* NULL unless it is running */
+    delivery_test_done *done;            /* NULL unless it is running */
     void *ctx;
 };
-
-static void reset(struct delivery_test *t) {
-    loop_timer_stop(&t->deadline);
-    t->count = 0;
-    t->done = NULL;
-}
 
 static void finish_if_complete(struct delivery_test *t) {
     for (size_t i = 0; i < t->count; i++) {
@@ -44,7 +37,9 @@ static void finish_if_complete(struct delivery_test *t) {
     if (heartbeat->state == STEP_PENDING)
         return;
     t->done(t->ctx, t->receivers, t->count, heartbeat->state == STEP_SKIPPED ? NULL : heartbeat);
-    reset(t);
+    loop_timer_stop(&t->deadline);
+    t->count = 0;
+    t->done = NULL;
 }
 
 static void set_result(struct delivery_step *step, const char *error_class, const char *error) {
@@ -112,8 +107,8 @@ void delivery_test_add(struct delivery_test *t, enum receiver_role role,
 
 /* The document has the form of a server's problem, so that the receiver treats it as a real page. */
 static enum err enqueue(struct delivery_test *t, struct tested_receiver *r, const char *host,
-                        uint64_t incident, bool is_recovery) {
-    const int64_t now = service_now(t->service), delay_ms = is_recovery ? t->hold_ms : 0;
+                        uint64_t incident, bool is_recovery, int64_t delay_ms) {
+    const int64_t now = service_now(t->service);
     struct buf summary = {.max = SIZE_MAX}, body = {.max = ALERT_BODY_MAX};
     buf_printf(&summary, "Nixie on %s%s", host,
                is_recovery ? " has recovered: the test has ended"
@@ -160,13 +155,12 @@ const char *delivery_test_start(struct delivery_test *t, const char *host, int64
         return "the server has no receiver: set pager and chat, or run nixie init";
     const int64_t seed[] = {service_now(t->service), loop_now(t->service->loop)};
     const uint64_t incident = hash64(span_of(seed, sizeof seed), hash64(span_str(host), 0)) | 1;
-    t->hold_ms = hold_ms;
     for (size_t i = 0; i < t->count; i++) {
-        enum err err = enqueue(t, &t->receivers[i], host, incident, false);
+        enum err err = enqueue(t, &t->receivers[i], host, incident, false, 0);
         if (err == OK)
-            err = enqueue(t, &t->receivers[i], host, incident, true);
+            err = enqueue(t, &t->receivers[i], host, incident, true, hold_ms);
         if (err != OK) {
-            reset(t);
+            t->count = 0;
             return err_text(err);
         }
         if (hold_ms > 0) {
@@ -193,15 +187,12 @@ static struct tested_receiver *receiver_of(struct delivery_test *t, uint64_t mes
     return NULL;
 }
 
-/* After these failures, the receiver may have opened the incident nevertheless. */
-static bool may_have_arrived(const struct delivery_step *page) {
-    return strcmp(page->error_class, "Timeout") == 0 ||
-           strcmp(page->error_class, "Transfer") == 0 ||
-           strcmp(page->error_class, "Cancelled") == 0;
-}
-
+/* After some failures, the receiver may have opened the incident nevertheless. */
 static bool needs_recovery(const struct tested_receiver *r) {
-    return r->page.state == STEP_ACCEPTED || (r->keeps_incidents && may_have_arrived(&r->page));
+    const char *error = r->page.error_class;
+    const bool may_have_arrived = strcmp(error, "Timeout") == 0 || strcmp(error, "Transfer") == 0 ||
+                                  strcmp(error, "Cancelled") == 0;
+    return r->page.state == STEP_ACCEPTED || (r->keeps_incidents && may_have_arrived);
 }
 
 static void cancel_held_recovery(struct delivery_test *t, struct delivery_step *recovery) {

@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { INTERVAL_MS = 60 * 1000 };
 
@@ -22,12 +23,13 @@ struct heartbeat {
     uint64_t pager;
     int64_t due_at;         /* 0 before the first turn */
     uint64_t mark_position; /* the next call waits until this is durable; 0 if none waits */
-    /* As last logged: */
-    bool is_failing, is_withheld;
+    char error_class[16];   /* of the latest call; empty if that was recorded */
+    bool is_withheld;       /* as last logged */
 };
 
 struct heartbeat_call {
     struct webhook_call call; /* first */
+    struct heartbeat *heartbeat;
     alerts_tested *done;
     void *ctx;
 };
@@ -42,6 +44,8 @@ struct heartbeat *heartbeat_new(struct service *service, struct alerts_post *pos
 }
 
 void heartbeat_configure(struct heartbeat *h, struct span url, uint64_t pager) {
+    if (!span_equal_str(url, h->target.url))
+        h->error_class[0] = '\0';
     snprintf(h->target.url, sizeof h->target.url, "%.*s", (int)url.n,
              url.n > 0 ? (const char *)url.p : "");
     h->pager = pager;
@@ -51,17 +55,38 @@ void heartbeat_free(struct heartbeat *h) {
     free(h);
 }
 
+const char *heartbeat_error_class(const struct heartbeat *h) {
+    return h->error_class;
+}
+
+static void on_result(void *ctx, int status, const char *error_class, const char *error) {
+    const struct heartbeat_call *c = ctx;
+    struct heartbeat *h = c->heartbeat;
+    if (!c->call.result.is_cancelled && strcmp(c->call.url, h->target.url) == 0 &&
+        strcmp(error_class, h->error_class) != 0) {
+        if (error_class[0] != '\0')
+            log_warn("the heartbeat was not delivered: %s: %s", error_class, error);
+        else
+            log_info("the heartbeat is delivered again");
+        snprintf(h->error_class, sizeof h->error_class, "%s", error_class);
+    }
+    if (c->done != NULL)
+        c->done(c->ctx, status, error_class, error);
+}
+
 static void on_response(struct webhook_call *call) {
-    struct heartbeat_call *c = (struct heartbeat_call *)call;
-    alert_call_finish(call, c->done, c->ctx);
-    free(c);
+    /* Healthchecks ignores a call with the status 200 and "OK (not found)" or "OK (rate limited)". */
+    if (call->result.status == 200 && span_starts_with(buf_span(&call->result.body), "OK ("))
+        webhook_call_fail(call, "NotRecorded", "the service ignored the call");
+    alert_call_finish(call, on_result, call);
+    free(call);
 }
 
 bool heartbeat_call(struct heartbeat *h, alerts_tested *done, void *ctx) {
     if (h->target.url[0] == '\0')
         return false;
     struct heartbeat_call *c = mem_alloc(sizeof *c);
-    *c = (struct heartbeat_call){.done = done, .ctx = ctx};
+    *c = (struct heartbeat_call){.heartbeat = h, .done = done, .ctx = ctx};
     const bool is_valid = alert_call_init(&c->call, &h->target, on_response);
     assert(is_valid); /* the setting was checked */
     c->call.is_trusted = true;
@@ -77,17 +102,6 @@ bool heartbeat_call(struct heartbeat *h, alerts_tested *done, void *ctx) {
     return true;
 }
 
-static void log_result(void *ctx, int status, const char *error_class, const char *error) {
-    (void)status;
-    struct heartbeat *h = ctx;
-    const bool is_failing = error_class[0] != '\0';
-    if (is_failing && !h->is_failing)
-        log_warn("the heartbeat was not delivered: %s: %s", error_class, error);
-    if (!is_failing && h->is_failing)
-        log_info("the heartbeat is delivered again");
-    h->is_failing = is_failing;
-}
-
 static void call_unless_pager_fails(struct heartbeat *h) {
     const bool is_withheld = reachability_is_failing(alerts_post_reachability(h->post), h->pager);
     if (is_withheld && !h->is_withheld)
@@ -96,7 +110,7 @@ static void call_unless_pager_fails(struct heartbeat *h) {
         log_info("the heartbeat resumes");
     h->is_withheld = is_withheld;
     if (!is_withheld)
-        (void)heartbeat_call(h, log_result, h);
+        (void)heartbeat_call(h, NULL, NULL);
 }
 
 void heartbeat_turn(struct heartbeat *h, int64_t now) {

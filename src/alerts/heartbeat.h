@@ -17,6 +17,8 @@ void heartbeat_configure(struct heartbeat *h, struct span url, uint64_t pager);
 void heartbeat_free(struct heartbeat *h);
 
 void heartbeat_turn(struct heartbeat *h, int64_t now);
+/* Why the latest call was not recorded, or empty. */
+const char *heartbeat_error_class(const struct heartbeat *h);
 
-/* Calls the URL at once, and `done` in a later turn. Returns false if there is no URL. */
+/* Calls the URL at once, and `done`, unless it is NULL, in a later turn. Returns false if there is no URL. */
 bool heartbeat_call(struct heartbeat *h, alerts_tested *done, void *ctx);

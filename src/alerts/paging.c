@@ -112,6 +112,7 @@ static const struct {
     {"D184", PROBLEM_RELOAD},
     {"D185", PROBLEM_CERTIFICATE_NAMES},
     {"D186", PROBLEM_EXTERNAL_ENDPOINTS},
+    {"D187", NO_PAGE},
 };
 
 enum problem_kind problem_kind_of(const char *code) {

@@ -185,6 +185,7 @@ struct server_alerting {
     int64_t (*snoozed_until)(const struct alerts *alerts, struct span queue, int64_t now);
     const struct failing_receiver *failing;
     size_t failing_count;
+    const char *heartbeat_error_class; /* of its latest call; NULL or empty: none */
     const char
         *reload_error; /* the place of the error that has refused a reload; NULL or empty: none */
 };

@@ -30,3 +30,19 @@ void receiver_findings(const struct server_alerting *alerting, doctor_found *fou
     }
     check_release(&c);
 }
+
+/* It has only the error's class, because the URL is secret and a reply can quote it. */
+void heartbeat_findings(const char *error_class, doctor_found *found, void *ctx) {
+    if (error_class == NULL || error_class[0] == '\0')
+        return;
+    struct check c;
+    check_init(&c, NULL, found, ctx);
+    buf_printf(&c.fact,
+               "the latest heartbeat was not recorded (%s), so nobody may be told when the server "
+               "stops",
+               error_class);
+    buf_add_str(&c.fix, "run nixie alerts test to see the error, and compare the setting heartbeat "
+                        "with the URL that its service shows");
+    tell(&c, "D187", SEVERITY_WARN);
+    check_release(&c);
+}

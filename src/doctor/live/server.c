@@ -102,6 +102,7 @@ void server_all_findings(struct service *s, const struct log_identity *identity,
     server_findings(s, now, found, ctx);
     check_receivers(s, alerting, found, ctx);
     receiver_findings(&alerting, found, ctx);
+    heartbeat_findings(alerting.heartbeat_error_class, found, ctx);
     external_endpoint_findings(s, &alerting, found, ctx);
     refusal_findings(s->loop, alerting.reload_error, found, ctx);
     clock_findings(s, found, ctx);

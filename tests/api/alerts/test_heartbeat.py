@@ -1,6 +1,7 @@
 """The setting heartbeat. tests/cluster/test_heartbeat_failover.py has the cluster without Kafka."""
 import contextlib
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -184,6 +185,41 @@ def test_the_test_of_the_alerts_calls_it(serve, monitor, status):
     done = run("alerts", "test", env=server_env(site.server))
     assert [body["kind"] for body in bodies(monitor)] == ["heartbeat"] and done.returncode == (status != 200)
     assert ("the heartbeat was accepted" if status == 200 else "heartbeat: the call failed: Http404") in done.stderr
+
+
+def heartbeat_findings(site):
+    return [(f["severity"], f["fact"]) for f in site.client.get("/doctor").json["findings"] if f["code"] == "D187"]
+
+
+@pytest.mark.parametrize(("status", "body", "error_class"), [
+    (200, "OK (not found)", "NotRecorded"), (200, "OK (rate limited)", "NotRecorded"), (404, "not found", "Http404"), (302, "", "Http302")])
+def test_a_call_that_is_not_recorded_fails_the_test_and_is_a_finding(serve, monitor, status, body, error_class):
+    site = serve()
+    monitor.status = None
+    with ThreadPoolExecutor() as pool:
+        test = pool.submit(run, "alerts", "test", env=server_env(site.server))
+        monitor.take().respond(status, body.encode())
+    done = test.result()
+    assert done.returncode == 1 and f"heartbeat: the call failed: {error_class}" in done.stderr and body in done.stderr
+    assert "SECRETPATH" not in done.stdout + done.stderr
+    [(severity, fact)] = heartbeat_findings(site)
+    assert severity == "warn" and error_class in fact
+    site.run(MINUTE)
+    monitor.take().respond(200, b"OK")
+    eventually(lambda: heartbeat_findings(site) == [])
+
+
+def test_an_unreachable_service_is_a_finding_until_its_url_changes(serve):
+    site = serve()
+    with Endpoint(200) as gone:
+        settings = f"{receiver_lines(site.pager, site.chat)}heartbeat = {gone.url}\n"
+    reload(site.server, site.config, settings)
+    site.run(MINUTE)
+    eventually(lambda: heartbeat_findings(site))
+    reload(site.server, site.config, settings)
+    assert "(Connect)" in heartbeat_findings(site)[0][1]
+    reload(site.server, site.config, receiver_lines(site.pager, site.chat))
+    assert heartbeat_findings(site) == []
 
 
 def test_the_url_is_a_secret(serve, monitor):

@@ -120,6 +120,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D184: ['Settings are invalid'],
   D185: ['Certificate has other names'],
   D186: ['External endpoints fail'],
+  D187: ['Heartbeat is not recorded'],
   D181: ['Unknown time zone'],
 };
 
