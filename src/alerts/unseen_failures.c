@@ -44,32 +44,27 @@ static void write_document(const struct notifier *n, struct buf *out) {
     buf_release(&text);
 }
 
-/* Returns false if no alert could be stored. */
-static bool post_to_chats(const struct notifier *n) {
+void unseen_failures_announce(struct notifier *n) {
     const struct watch *w = n->watch;
+    struct engine *e = n->all.engine;
+    const struct alert *a = w->alerts->items, *end = a + w->alerts->count;
+    while (a < end && !is_chat(w, a))
+        a++;
+    if (a == end || notifier_is_snoozed(n) || !unseen_failures_are_unannounced(e, watch_name(w)))
+        return;
+    /* The mark comes first. If it could not be stored afterwards, each pass would repeat the message. */
+    if (engine_set_unseen_announced(e, watch_name(w), true) != OK)
+        return;
     const struct alert_route route = {.is_notice = true};
     struct buf body = {.max = ALERT_BODY_MAX};
     bool is_stored = false;
     write_document(n, &body);
-    for (const struct alert *a = w->alerts->items; a < w->alerts->items + w->alerts->count; a++) {
+    for (; a < end; a++) {
         if (is_chat(w, a))
             is_stored |= alerts_post_put(n->all.post, n->now, watch_name(w), a, &route,
                                          buf_span(&body), NULL) == OK;
     }
     buf_release(&body);
-    return is_stored;
-}
-
-void unseen_failures_announce(struct notifier *n) {
-    const struct watch *w = n->watch;
-    struct engine *e = n->all.engine;
-    bool has_chat = false;
-    for (size_t i = 0; i < w->alerts->count; i++)
-        has_chat |= is_chat(w, &w->alerts->items[i]);
-    if (!has_chat || notifier_is_snoozed(n) || !unseen_failures_are_unannounced(e, watch_name(w)))
-        return;
-    /* The mark comes first. If it could not be stored afterwards, each pass would repeat the message. */
-    if (engine_set_unseen_announced(e, watch_name(w), true) == OK && !post_to_chats(n) &&
-        engine_set_unseen_announced(e, watch_name(w), false) != OK)
+    if (!is_stored && engine_set_unseen_announced(e, watch_name(w), false) != OK)
         log_warn("cannot tell the chat of unseen failures: %s", err_text(ERR_DISK_FULL));
 }

@@ -1,7 +1,8 @@
 /* Whether Nixie sees the failures of a queue's messages, and so whether its successes are real (health/unseen_failures.h). Durable.
  * Loop thread.
  *
- * U1 Failures are unseen once a consumer that hides them is attached, or such consumers have fetched a few single messages.
+ * U1 Failures are unseen once a consumer that hides them is attached, or such consumers have fetched a few single messages or one job
+ *    of Laravel.
  * U2 They are seen again when no such consumer has been there for a while, and another one has taken over.
  * U3 The announcement outlasts the notice by a week, so that workers which come and go do not repeat it. A dismissal never expires. */
 #pragma once

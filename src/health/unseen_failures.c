@@ -14,17 +14,18 @@ static const struct unseen_failures_texts texts[FEEDBACK_COUNT] = {
          "Nixie cannot see failures: a Celery worker runs without Nixie's hook, so a failed task "
          "is acknowledged and counts as succeeded",
          "call nixie.hooks.celery(app) in each worker"},
+    [FEEDBACK_TASKIQ] =
+        {"taskiq",
+         "Nixie cannot see failures: Taskiq acknowledges a failed task, which counts as succeeded",
+         "make each worker reject its failed tasks, as in docs/workers/hooks.md#taskiq"},
+    [FEEDBACK_LARAVEL] =
+        {"laravel_sqs",
+         "Nixie may not see failures: Laravel deletes a job after its last try, so it counts as "
+         "succeeded, and Nixie cannot see a worker's --tries",
+         "let Nixie limit the tries instead of Laravel, as in docs/guides/protect.md#laravel"},
 };
 
 const struct unseen_failures_texts *unseen_failures_texts(enum feedback reason) {
     assert(feedback_hides_failures(reason));
     return &texts[reason];
-}
-
-enum feedback unseen_failures_parse_reason(struct span name) {
-    for (enum feedback f = 0; f < FEEDBACK_COUNT; f++) {
-        if (feedback_hides_failures(f) && span_equal_str(name, texts[f].name))
-            return f;
-    }
-    return FEEDBACK_SETTLEMENTS;
 }

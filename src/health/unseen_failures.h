@@ -7,14 +7,16 @@
 /* What a consumer shows of its failures. */
 enum feedback {
     FEEDBACK_SETTLEMENTS, /* it settles each message, and nothing else is known */
-    FEEDBACK_HOOK,        /* it also has the Celery hook */
+    FEEDBACK_HOOK,        /* it also has the hook for Celery or Taskiq */
     FEEDBACK_NO_ACK,      /* its messages succeed when they are delivered */
     FEEDBACK_NO_HOOK,     /* it has received a Celery task, and has no hook */
+    FEEDBACK_TASKIQ,      /* the same for Taskiq */
+    FEEDBACK_LARAVEL,     /* it has received a job over SQS that Laravel may give up */
+    FEEDBACK_COUNT
 };
-#define FEEDBACK_COUNT 4
 
 static inline bool feedback_hides_failures(enum feedback f) {
-    return f == FEEDBACK_NO_ACK || f == FEEDBACK_NO_HOOK;
+    return f != FEEDBACK_SETTLEMENTS && f != FEEDBACK_HOOK;
 }
 
 struct unseen_failures {
@@ -34,5 +36,3 @@ struct unseen_failures_texts {
     const char *name, *summary, *fix;
 };
 const struct unseen_failures_texts *unseen_failures_texts(enum feedback reason);
-/* FEEDBACK_SETTLEMENTS for an unknown name. */
-enum feedback unseen_failures_parse_reason(struct span name);

@@ -6,8 +6,9 @@
 #include "engine/unseen_failures.h"
 
 enum {
-    FETCHES_MIN = 3,          /* an operator who takes out a message is not a consumer */
-    RECONNECT_MS = 30 * 1000, /* for which a consumer that has left may return */
+    FETCHES_MIN = 3,                /* an operator who takes out a message is not a consumer */
+    RECONNECT_MS = 30 * 1000,       /* for which a consumer that has left may return */
+    RARE_JOB_MS = 24 * 3600 * 1000, /* the same for a kind of job that Laravel may give up */
     ANNOUNCEMENT_KEPT_MS = 7 * 24 * 3600 * 1000,
 };
 
@@ -57,7 +58,8 @@ void engine_note_unseen_fetch(struct engine *e, int64_t now, struct span queue,
     if (q == NULL)
         return;
     note_hidden(q, now);
-    if (++q->feedback.fetches >= FETCHES_MIN)
+    /* A job of Laravel shows its limit itself, whoever has fetched it. */
+    if (++q->feedback.fetches >= FETCHES_MIN || feedback == FEEDBACK_LARAVEL)
         request_notice(e, q, feedback);
 }
 
@@ -80,12 +82,14 @@ static enum err store(struct engine *e, int64_t now, const struct queue *q,
     return err;
 }
 
-/* An idle Celery worker without the hook looks like any other consumer, so it shows nothing. */
+/* An idle worker of Celery or Taskiq without the hook looks like any other consumer, so it shows nothing. */
 static bool has_successor(const struct queue *q, int64_t now) {
     const struct feedback_tally *t = &q->feedback;
-    const uint32_t proven =
-        q->unseen_failures.reason == FEEDBACK_NO_HOOK ? t->consumers[FEEDBACK_HOOK] : q->watchers;
-    return now - t->hidden_at >= RECONNECT_MS &&
+    const enum feedback reason = q->unseen_failures.reason;
+    const uint32_t proven = reason == FEEDBACK_NO_ACK || !feedback_hides_failures(reason)
+                                ? q->watchers
+                                : t->consumers[FEEDBACK_HOOK];
+    return now - t->hidden_at >= (reason == FEEDBACK_LARAVEL ? RARE_JOB_MS : RECONNECT_MS) &&
            (q->deliveries > t->deliveries || (proven > 0 && proven == q->watchers));
 }
 
@@ -96,8 +100,10 @@ static enum feedback current_reason(struct queue *q, int64_t now) {
         note_hidden(q, now);
     if (feedback_hides_failures(stored) && t->consumers[stored] > 0)
         return stored;
-    if (t->consumers[FEEDBACK_NO_ACK] + t->consumers[FEEDBACK_NO_HOOK] > 0)
-        return t->consumers[FEEDBACK_NO_ACK] > 0 ? FEEDBACK_NO_ACK : FEEDBACK_NO_HOOK;
+    for (enum feedback f = 0; f < FEEDBACK_COUNT; f++) {
+        if (feedback_hides_failures(f) && t->consumers[f] > 0)
+            return f;
+    }
     if (!has_successor(q, now))
         return feedback_hides_failures(stored) ? stored : t->reason;
     t->fetches = 0;

@@ -5,14 +5,22 @@
 
 #include <string.h>
 
+/* A reason of a later release is unknown, and reads as none. */
+static enum feedback parse_reason(struct span name) {
+    for (enum feedback f = 0; f < FEEDBACK_COUNT; f++) {
+        if (feedback_hides_failures(f) && span_equal_str(name, unseen_failures_texts(f)->name))
+            return f;
+    }
+    return FEEDBACK_SETTLEMENTS;
+}
+
 struct unseen_failures unseen_state_read(struct span alert_state) {
     static const char name[] = UNSEEN_FAILURES_MEMBER;
     if (alert_state.n == 0 || memmem(alert_state.p, alert_state.n, name, sizeof name - 1) == NULL)
         return (struct unseen_failures){0};
     struct json *state = json_parse_stored(alert_state);
     const struct json *v = json_get(state, name);
-    const struct unseen_failures u = {.reason =
-                                          unseen_failures_parse_reason(member_text(v, "reason")),
+    const struct unseen_failures u = {.reason = parse_reason(member_text(v, "reason")),
                                       .changed_at = member_integer(v, "changed_at", 0),
                                       .is_announced = member_is_true(v, "announced"),
                                       .is_dismissed = member_is_true(v, "dismissed")};

@@ -83,11 +83,31 @@ bool task_is_timer(struct span headers, struct span payload) {
     return is_timer;
 }
 
+static bool is_laravel_body(const struct json *body) {
+    return json_get(body, "displayName") != NULL && json_get(body, "maxTries") != NULL;
+}
+
 bool laravel_is_job(struct span payload) {
     struct json *body = json_parse_container(payload);
-    const bool is_job = json_get(body, "displayName") != NULL && json_get(body, "maxTries") != NULL;
+    const bool is_job = is_laravel_body(body);
     json_free(body);
     return is_job;
+}
+
+/* The job's `uuid` comes first, and its limits precede its data. A null `maxTries` leaves the limit to the worker. */
+bool laravel_may_give_up(struct span payload, uint64_t deliveries_max) {
+    if (!span_starts_with(payload, "{\"uuid\"") ||
+        !text_contains(span_of(payload.p, MIN(payload.n, TASK_PREFIX_BYTES)), "\"maxTries\""))
+        return false;
+    struct json *body = json_parse_container(payload);
+    const int64_t tries = member_integer(body, "maxTries", 1),
+                  exceptions = member_integer(body, "maxExceptions", 0);
+    const bool may_give_up =
+        is_laravel_body(body) && (member_integer(body, "retryUntil", 0) > 0 ||
+                                  (tries > 0 && (uint64_t)tries <= deliveries_max) ||
+                                  (exceptions > 0 && (uint64_t)exceptions <= deliveries_max));
+    json_free(body);
+    return may_give_up;
 }
 
 uint32_t celery_retries(struct span headers) {
@@ -163,6 +183,15 @@ bool celery_is_task(struct span headers, struct span payload) {
         return names_task(headers);
     return payload.p != NULL && span_starts_with(payload, "{\"task\"") &&
            text_contains(payload, "\"taskset\"") && names_task(payload);
+}
+
+bool taskiq_is_task(struct span headers) {
+    if (!text_contains(headers, "\"task_name\""))
+        return false;
+    struct json *parsed = json_parse_container(headers);
+    const bool is_task = name_beside(parsed, "task_name", "task_id").n > 0;
+    json_free(parsed);
+    return is_task;
 }
 
 /* Only the queue's name precedes the actor's. */

@@ -22,9 +22,13 @@ int64_t celery_wrapped_eta(struct span payload);
 int64_t celery_wrapped_expiry(struct span payload);
 /* True for a task of protocol 1 or 2 on a broker with headers. Fast for other messages. */
 bool celery_is_task(struct span headers, struct span payload);
+/* The same for Taskiq. */
+bool taskiq_is_task(struct span headers);
 
 /* True if the payload itself, without a wrapper, is a job of Laravel. */
 bool laravel_is_job(struct span payload);
+/* True for such a job, unless it shows that Laravel keeps retrying it after that many deliveries. Fast for other payloads. */
+bool laravel_may_give_up(struct span payload, uint64_t deliveries_max);
 
 /* Dramatiq keeps these in the payload. All are 0 for other messages. */
 struct dramatiq_options {

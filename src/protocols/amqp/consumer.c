@@ -16,7 +16,7 @@ enum {
     DELIVERY_MESSAGES_MAX = 128,
     DELIVERY_BYTES_MAX = 65536,
     URGENT_BODIES_MAX = 8, /* large bodies that a connection may be sending */
-    EXAMINED_MAX = 16,     /* a consumer's first deliveries show whether it runs Celery tasks */
+    EXAMINED_MAX = 16,     /* a consumer's first deliveries show whether it runs Celery or Taskiq */
     UNACKED_MAX = 1000000, /* of a channel, whatever its prefetch */
 };
 
@@ -42,10 +42,17 @@ static struct worker_who worker_identity(const struct session *s, struct span qu
                                .client = span_str(s->client != NULL ? s->client : "")};
 }
 
+/* What a consumer without a hook shows of this message's failure. */
+static enum feedback feedback_for(const struct message_view *m) {
+    return celery_is_task(m->headers, m->payload) ? FEEDBACK_NO_HOOK
+           : taskiq_is_task(m->headers)           ? FEEDBACK_TASKIQ
+                                                  : FEEDBACK_SETTLEMENTS;
+}
+
 /* Writes a claimed message with the channel's next tag. `h` supplies the method. *ret is the delivery without a consumer.
- * Unless `ret_is_task` is NULL, it tells whether that is a Celery task. False if the message has become unreadable. */
+ * `ret_feedback` may be NULL. False if the message has become unreadable. */
 static bool send_message(struct handout h, struct delivery_source *source, uint64_t id,
-                         struct delivery *ret, bool *ret_is_task) {
+                         struct delivery *ret, enum feedback *ret_feedback) {
     struct session *s = h.channel->session;
     struct message_view m;
     enum err e =
@@ -53,8 +60,8 @@ static bool send_message(struct handout h, struct delivery_source *source, uint6
     assert(e == OK); /* it was just claimed */
     if (m.is_damaged)
         return false;
-    if (ret_is_task != NULL)
-        *ret_is_task = celery_is_task(m.headers, m.payload);
+    if (ret_feedback != NULL)
+        *ret_feedback = feedback_for(&m);
     h.message = &m;
     h.tag = ++h.channel->delivery_tag;
     handout_write(session_out(s, true), &h);
@@ -93,14 +100,14 @@ static void on_deliver(struct consumer *consumer, const uint64_t *ids, size_t n)
         struct delivery d;
         const bool examines =
             k->examined < EXAMINED_MAX && consumer->feedback == FEEDBACK_SETTLEMENTS;
-        bool is_task = false;
-        if (!send_message(h, consumer->source, ids[i], &d, examines ? &is_task : NULL)) {
+        enum feedback feedback = FEEDBACK_SETTLEMENTS;
+        if (!send_message(h, consumer->source, ids[i], &d, examines ? &feedback : NULL)) {
             consumer_withdraw(consumer, ids[i]);
             continue;
         }
-        if (is_task) {
-            k->channel->session->runs_celery = true;
-            consumer_set_feedback(consumer, FEEDBACK_NO_HOOK);
+        if (feedback_hides_failures(feedback)) {
+            k->channel->session->runs_celery |= feedback == FEEDBACK_NO_HOOK;
+            consumer_set_feedback(consumer, feedback);
         } else if (examines) {
             k->examined++;
         }
@@ -246,8 +253,8 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
     struct delivery_source *source = delivery_source_ref(s->consumers, queue->scoped);
     struct delivery d;
     const bool examines = !no_ack && !c->session->has_celery_hook;
-    bool is_task = false;
-    if (!send_message(h, source, id, &d, examines ? &is_task : NULL)) {
+    enum feedback feedback = no_ack ? FEEDBACK_NO_ACK : FEEDBACK_SETTLEMENTS;
+    if (!send_message(h, source, id, &d, examines ? &feedback : NULL)) {
         consumers_withdraw(s->consumers, queue->scoped, id);
         consumer_group_settled(&c->session->group);
         delivery_source_unref(source);
@@ -259,8 +266,7 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
         delivery_add(c, &d);
         delivery_source_unref(d.source);
     }
-    if (no_ack || is_task)
-        engine_note_unseen_fetch(s->engine, service_now(s), queue->scoped,
-                                 no_ack ? FEEDBACK_NO_ACK : FEEDBACK_NO_HOOK);
+    if (feedback_hides_failures(feedback))
+        engine_note_unseen_fetch(s->engine, service_now(s), queue->scoped, feedback);
     return OK;
 }

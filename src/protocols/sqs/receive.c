@@ -11,6 +11,8 @@
 
 #include "base/mem.h"
 #include "engine/prefetch.h"
+#include "engine/unseen_failures.h"
+#include "model/dialect/workflow.h"
 #include "net/loop.h"
 #include "net/refusals.h"
 #include "service/consumers/long_poll.h"
@@ -152,6 +154,8 @@ static bool answer_message(struct call *c, const struct receive *r, uint64_t id,
                        m.lease_origin};
     char text[UUID_TEXT];
     message_id_write(m.created_at, message_first_id(&m), text);
+    if (laravel_may_give_up(m.payload, effective_delivery_limit(c->queue.effective, false)))
+        engine_note_unseen_fetch(c->service->engine, c->now, c->queue_name, FEEDBACK_LARAVEL);
 
     answer_item(&c->out);
     answer_str(&c->out, "MessageId", text);

@@ -5,7 +5,7 @@ import json
 import pika
 import pytest
 
-from lib import servicebus
+from lib import servicebus, sqs
 from lib.alerting import Timeline, bodies
 from lib.observe import eventually
 from lib.server import run
@@ -14,6 +14,7 @@ from lib.webhooks import Endpoint
 DAY = 86400
 GRACE = 40  # for which a consumer may return
 TASK = {"task": "shop.bill", "id": "1"}
+TASKIQ = {"task_name": "shop:bill", "task_id": "1"}
 HOOK = {"x-nixie-crash-limit": True}
 
 
@@ -50,6 +51,17 @@ class Site(Timeline):
         expected = succeeded() + len(consumers)
         self.send(len(consumers), **message)
         eventually(lambda: succeeded() == expected)
+
+    def run_laravel_job(self, **members):
+        job = {"uuid": "1", "displayName": "Bill", "maxTries": None, "maxExceptions": None, "retryUntil": None, "data": {}, **members}
+        self.run_over_sqs(json.dumps(job, separators=(",", ":")))
+
+    def run_over_sqs(self, body):
+        with contextlib.closing(sqs.Raw(self.server, "json")) as call:
+            url = call("GetQueueUrl", QueueName="jobs")["QueueUrl"]
+            call("SendMessage", QueueUrl=url, MessageBody=body)
+            [message] = call("ReceiveMessage", QueueUrl=url)["Messages"]
+            call("DeleteMessage", QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
 
     def info(self, queue="jobs"):
         return self.client.get(f"/queues/{queue}").json
@@ -116,10 +128,40 @@ def test_a_celery_task_without_the_hook_is_shown_with_its_remedy(site, message):
 @pytest.mark.parametrize(("properties", "message"), [
     (HOOK, {"headers": TASK}), ({"x-nixie-crash-limit": False}, {"headers": TASK}),
     (None, {}), (None, {"headers": {"task": "resize"}}), (None, {"body": json.dumps(TASK)}), (None, {"body": b'{"task" "taskset"'}),
-], ids=["hook", "dead_letters=False", "plain", "own header", "own body", "broken body"])
+    (HOOK, {"headers": TASKIQ}), (None, {"headers": {"task_name": "resize"}}),
+], ids=["hook", "dead_letters=False", "plain", "own header", "own body", "broken body", "Taskiq's hook", "own task_name"])
 def test_other_consumers_that_acknowledge_get_none(site, properties, message):
     site.work(site.consumer(properties=properties), **message)
     assert site.reason() is None and site.told() == []
+
+
+def test_a_taskiq_worker_has_it_until_one_with_the_hook_replaces_it(site):
+    worker = site.consumer()
+    site.work(worker, headers=TASKIQ)
+    assert site.reason() == "taskiq" and "hooks.md#taskiq" in site.told()[0]["fix"]
+    site.restart()
+    idle = site.consumer()
+    assert site.reason(DAY) == "taskiq"
+    idle.connection.close()
+    site.consumer(properties=HOOK)
+    assert site.reason() is None and len(site.told()) == 1
+
+
+@pytest.mark.parametrize(("job", "limit", "is_unseen"), [
+    ({}, None, True), ({}, 5, True), ({"maxTries": 3}, None, True), ({"maxTries": 5}, 5, True), ({"maxTries": "many"}, None, True),
+    ({"maxTries": 0, "retryUntil": 2000000000}, None, True), ({"maxTries": 0, "maxExceptions": 3}, None, True),
+    ({"maxTries": 0}, None, False), ({"maxTries": 6}, 5, False), ({"maxTries": 0, "maxExceptions": 6}, 5, False)], ids=str)
+def test_a_laravel_job_over_sqs_has_it_unless_nixie_gives_up_first(site, job, limit, is_unseen):
+    site.client.queue("jobs").put(max_deliveries=limit)
+    site.run_laravel_job(**job)
+    assert site.reason() == ("laravel_sqs" if is_unseen else None)
+    assert ["protect.md#laravel" in told["fix"] for told in site.told()] == [True] * is_unseen
+
+
+def test_other_sqs_messages_get_none(site):
+    for body in '{"uuid":"1"}', '{"uuid":"1","maxTries":3}', '{"uuid":"1","displayName":"Bill","maxTries":':
+        site.run_over_sqs(body)
+    assert site.reason() is None
 
 
 def test_a_consumer_with_no_ack(site):
@@ -182,6 +224,13 @@ def test_it_ends_when_a_polling_worker_takes_over(site):
     site.send()
     site.client.queue("jobs").claim()
     assert site.reason() is None
+
+
+def test_it_ends_a_day_after_the_last_job_that_laravel_may_give_up(site):
+    site.run_laravel_job()
+    assert site.reason() == "laravel_sqs"
+    site.run_laravel_job(maxTries=0)
+    assert site.reason(DAY - 60) == "laravel_sqs" and site.reason(60) is None
 
 
 def test_restarts_and_reconnections_neither_end_it_nor_repeat_it(site):
