@@ -13,7 +13,8 @@ struct span engine_health_error(const struct engine *e, const struct health *h);
 
 /* The same for any cause. */
 struct span engine_cause_title(const struct engine *e, uint64_t key);
-/* Replaces `out` with a cause's title as an alert quotes it (title_for_page). It may read a message. */
+/* Replaces `out` with a cause's title as an alert quotes it (title_for_page), with the host of its latest failures. It may
+ * read a few messages. */
 void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title, bool shows_values,
                               struct buf *out);
 

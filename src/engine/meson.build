@@ -153,6 +153,7 @@ core_sources += files(
   'inspect/causes/group_versions.c',
   'inspect/causes/group_views.c',
   'inspect/causes/groups.c',
+  'inspect/causes/present_host.c',
   'inspect/causes/regroup.c',
   'inspect/causes/retry_views.c',
   'inspect/causes/safe_titles.c',

@@ -128,9 +128,27 @@ void cause_title(const struct failure_cause *c, bool hides_values, struct buf *o
         cause_title_add_host(c, out);
 }
 
-/* The length of the "payload.PATH=" or "header.NAME=" with which the text begins, or 0. */
-static size_t label_bytes(struct span text) {
-    const bool is_label = span_starts_with(text, "payload.") || span_starts_with(text, "header.");
+void title_set_host(struct buf *title, struct span host) {
+    struct span rest = title_without_host(buf_span(title));
+    const struct span old = host_find(rest);
+    struct buf out = {.max = title->max};
+    for (struct span found; (found = title_find_word(rest, old)).n > 0;) {
+        const size_t before = (size_t)(found.p - rest.p);
+        buf_add(&out, rest.p, before);
+        buf_add_span(&out, host.n > 0 ? host : span_str("<*>"));
+        rest = span_of(found.p + found.n, rest.n - before - found.n);
+    }
+    buf_add_span(&out, rest);
+    if (host.n > 0 && !host_is_in(buf_span(&out), host))
+        buf_printf(&out, HOST_LABEL "%.*s]", (int)host.n, (const char *)host.p);
+    buf_release(title);
+    *title = out;
+}
+
+/* The length of the "payload.PATH=" or "header.NAME=" with which the text begins, or 0. Only a split has the label "key=". */
+static size_t label_bytes(struct span text, bool is_split) {
+    const bool is_label = span_starts_with(text, "payload.") || span_starts_with(text, "header.") ||
+                          (is_split && span_starts_with(text, "key="));
     const uint8_t *equals = is_label ? memchr(text.p, '=', text.n) : NULL;
     return equals != NULL ? (size_t)(equals - text.p) + 1 : 0;
 }
@@ -146,7 +164,7 @@ static struct span add_labels(struct span title, bool shows_values, struct span 
                               struct buf *out) {
     while (title.n > 0) {
         const size_t bracket = title.p[0] == '[';
-        const size_t n = label_bytes(span_of(title.p + bracket, title.n - bracket));
+        const size_t n = label_bytes(span_of(title.p + bracket, title.n - bracket), bracket != 0);
         if (n == 0)
             break;
         buf_add(out, title.p, bracket + n);

@@ -33,6 +33,8 @@ struct span title_without_anonymous_type(struct span title);
 /* The title of a network failure ends with " [host NAME]" while all its letters share that host, unless the message shows it. */
 struct span title_host(struct span title); /* NAME, or empty */
 struct span title_without_host(struct span title);
+/* Replaces the host that the title names, or appends it. An empty `host` only removes the former one. */
+void title_set_host(struct buf *title, struct span host);
 
 /* The title of a task's failure begins with "[task NAME] ". */
 #define TASK_LABEL "task "

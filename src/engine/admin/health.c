@@ -6,6 +6,7 @@
 #include "engine/delivery/controller.h"
 #include "engine/delivery/guard.h"
 #include "engine/inspect/causes/failing.h"
+#include "engine/inspect/causes/present_host.h"
 #include "engine/inspect/causes/retry_views.h"
 #include "engine/inspect/causes/safe_titles.h"
 #include "engine/inspect/handlers.h"
@@ -163,6 +164,7 @@ void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title,
                                     .error_class = cause.error_class,
                                     .handler_path = buf_span(&path)};
     title_for_page(title, &page, out);
+    present_host_put(e, key, out);
     buf_release(&path);
 }
 
