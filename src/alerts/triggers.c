@@ -48,6 +48,19 @@ static void copy_member(const struct json *object, size_t i, struct json_writer 
     json_put_value(w, json_member_at(object, i));
 }
 
+/* A key usually stands for a tenant, and a decision about the whole cause would cover the next one too. */
+static void put_trigger(struct span trigger, struct span key, struct span title,
+                        struct json_writer *w) {
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_span(&text, trigger);
+    if (span_starts_with(trigger, "key ") && !span_starts_with(title, "[key="))
+        buf_printf(&text,
+                   "; to acknowledge only that key, first run `nixie group %.*s --split-by key`",
+                   (int)key.n, (const char *)key.p);
+    member_put_text(w, "trigger", buf_span(&text));
+    buf_release(&text);
+}
+
 /* Returns true if the cause has a trigger. */
 static bool put_cause(struct service *s, struct span queue, const struct json *cause,
                       bool quotes_values, struct json_writer *w) {
@@ -66,7 +79,7 @@ static bool put_cause(struct service *s, struct span queue, const struct json *c
     json_begin(w, '{');
     for (size_t i = 0; i < json_count(cause); i++)
         copy_member(cause, i, w);
-    member_put_text(w, "trigger", trigger);
+    put_trigger(trigger, member_text(cause, "key"), member_text(cause, "title"), w);
     json_end(w, '}');
     return true;
 }

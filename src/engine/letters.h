@@ -286,7 +286,7 @@ struct group_change {
     bool has_muted, has_merge, has_split;
     bool is_muted;
     uint64_t merge_into;
-    struct span split_by; /* has passed group_by_check */
+    struct span split_by; /* SPLIT_BY_KEY, or it has passed path_check */
 };
 /* Call before the next two. Stores the causes of a change that have only retrying messages. ERR_DISK_FULL;
  * ERR_WRONG_STATE if there are too many causes. */

@@ -11,6 +11,7 @@ enum regroup_task {
 };
 
 #define GROUP_SUCCESSORS_MAX 8
+#define SPLIT_BY_KEY "key"
 
 /* Only the primary group of a cause has rules. Causes are named by key; 0 = none. */
 struct group_rules {
@@ -18,7 +19,7 @@ struct group_rules {
     bool is_retired; /* an earlier version of the grouping made its key */
     enum regroup_task task;
     uint64_t merged_into, split_from;
-    struct span split_by;
+    struct span split_by; /* SPLIT_BY_KEY, or a path */
     uint8_t successor_count;
     uint64_t successors[GROUP_SUCCESSORS_MAX]; /* received letters of this cause */
 };

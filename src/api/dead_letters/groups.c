@@ -292,8 +292,9 @@ static void read_rules(const struct fields *f, struct group_change *change) {
         (!group_key_parse(target, &change->merge_into) || change->merge_into == 0))
         field_error_add(f->errors, "", "merged_into", "not_allowed", "must be the key of a cause");
     change->has_split = read_text(f, "split_by", GROUP_BY_BYTES_MAX, &change->split_by);
-    const char *error =
-        json_is(json_get(f->object, "split_by"), JSON_STRING) ? path_check(change->split_by) : NULL;
+    const bool is_path = json_is(json_get(f->object, "split_by"), JSON_STRING) &&
+                         !span_equal_str(change->split_by, SPLIT_BY_KEY);
+    const char *error = is_path ? path_check(change->split_by) : NULL;
     if (error != NULL)
         field_error_add(f->errors, "", "split_by", "not_allowed", "%s", error);
     if (change->has_merge && change->has_split)

@@ -303,7 +303,7 @@ static const struct option_spec options[] = {
      .value = "FIELD",
      .text = &given.split_by,
      .max = GROUP_BY_BYTES_MAX,
-     .help = "make one cause for each value of header.NAME or payload.PATH"},
+     .help = "make one cause for each value of key, header.NAME or payload.PATH"},
     {.name = "unsplit", .flag = &given.unsplits, .help = "undo --split-by"},
     OPTION_REASON(&given.reason),
     OPTION_END,

@@ -7,6 +7,7 @@ import pytest
 from lib.alert_delivery import advance, alert, chat, endpoint, serve, take, texts  # noqa: F401
 from lib.crew import Crew
 from lib.guards import World
+from lib.observe import eventually
 from lib.triggers import SHAPES, bug, word, work
 
 
@@ -139,3 +140,20 @@ def test_the_value_of_a_split(serve, endpoint, values, shown):
 def test_a_field_name_hides_only_addresses_and_identifiers(serve, endpoint, name, is_shown):
     trigger = trigger_of(serve(), endpoint, mixed(lambda _: {"to": {"zip": 1}}, lambda _: {"to": {"zip": 1, name: 1}}))
     assert trigger.startswith("payload.to") and (name in trigger) == is_shown
+
+
+def test_a_trigger_by_key_offers_a_split_whose_parts_quote_no_key(serve, endpoint):
+    client = serve()
+    queue = client.queue("orders")
+    queue.batch([{"payload": "x", "key": ("acme", "bolt", "core", "dune")[i % 4]} for i in range(120)])
+    queue.settle([{"id": m["id"], **({"action": "fail", "permanent": True, **bug()} if m["key"] == "acme" else {"action": "succeed"})}
+                  for m in queue.claim_many(120)])
+    queue.put(alerts=[alert(endpoint, "json")])
+    [cause] = take(endpoint)["causes"]
+    assert cause["trigger"].startswith("key ") and cause["trigger"].endswith(f"`nixie group {cause['key']} --split-by key`")
+    client.change_group(cause["key"], split_by="key")
+    eventually(lambda: [group["title"] for group in queue.groups()] == ["[key=acme] ValueError: boom"])
+    advance(client, 3600)
+    repeated = take(endpoint)
+    assert repeated["causes"][0]["title"] == "[key=<s>] ValueError: boom"
+    assert "acme" not in json.dumps(repeated) and "--split-by" not in json.dumps(repeated)

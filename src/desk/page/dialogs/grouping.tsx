@@ -41,7 +41,7 @@ export function GroupingDialog({ group }: { group: Group }) {
         name="split_by"
         label="Split by"
         maxLength={100}
-        help="header.NAME or payload.PATH. Its values appear in titles and alerts. Clear it to undo the split."
+        help="key, header.NAME or payload.PATH. Its values appear in titles and alerts. Clear it to undo the split."
         defaultValue={opened.split_by}
       />
       <AuditFields />

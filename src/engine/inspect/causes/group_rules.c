@@ -106,7 +106,12 @@ static bool read_label(struct engine *e, struct group_subject subject, struct sp
     else if (needs_payload || !has_payload_mask(e, &m)) /* a header may repeat a masked value */
         m.payload = span_str("{}");
     mask_for_cause(e, &m);
-    const bool has_value = group_by_fingerprint(field, &e->reader, out);
+    const bool is_key = span_equal_str(field, SPLIT_BY_KEY);
+    const bool has_value = is_key ? m.key.n > 0 : group_by_fingerprint(field, &e->reader, out);
+    if (is_key) {
+        buf_add_str(out, SPLIT_BY_KEY "=");
+        buf_add_span(out, m.key);
+    }
     reader_close(&e->reader);
     buf_release(&storage);
     buf_release(&headers);

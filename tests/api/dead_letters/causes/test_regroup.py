@@ -147,3 +147,16 @@ def test_a_refused_undo_names_the_undo(client, queue):
     causes(queue)
     client.change_group(client.group(key)["moved_to"][0], merged_into=other)
     assert client.change_group(key, split_by=None, expect=409)["title"] == "cannot undo the split"
+
+
+@pytest.mark.parametrize("mask, parts", [([], {"[key=ann@a.example] Timeout: failed": 2, "[key=bob@b.example] Timeout: failed": 1}),
+                                         (["payload.to"], {"[key=[masked]] Timeout: failed": 3})], ids=["plain", "masked"])
+def test_a_split_by_key(client, queue, mask, parts):
+    def die_with(key):
+        return die(queue, payload={"to": key}, **({"key": key} if key else {}))
+
+    queue.put(mask=mask)
+    cause, *_ = [die_with(key) for key in ("ann@a.example", "bob@b.example", "")]
+    client.change_group(cause, split_by="key")
+    die_with("ann@a.example")
+    assert causes(queue) == {**parts, "Timeout: failed": 1}
