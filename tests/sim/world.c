@@ -188,9 +188,12 @@ void world_clean(struct world *w) {
 }
 
 static void shift_errors(const struct engine_state *st, int64_t bytes) {
-    for (uint32_t i = 1; i <= st->slot_count; i++)
-        if (slot_extra(st, slot_at(st, i))->error)
-            extra_at(st, slot_at(st, i)->extra)->error += (uint64_t)bytes;
+    for (uint32_t i = 1; i <= st->slot_count; i++) {
+        const uint64_t error = slot_extra(st, slot_at(st, i))->error;
+        if (error != 0)
+            extra_at(st, slot_at(st, i)->extra)->error =
+                (error + (uint64_t)bytes) & EXTRA_POSITION_MAX;
+    }
 }
 
 void world_checkpoint(struct world *w) {

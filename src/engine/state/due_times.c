@@ -6,7 +6,11 @@
 
 #include <sys/param.h>
 
-enum { SKIPPED_LETTERS_MAX = 16 };
+enum {
+    SKIPPED_LETTERS_MAX = 16,
+    POSTPONED_MS_MAX = 24 * 3600 * 1000,
+    POSTPONED_STEP_MS = 6 * 60 * 1000, /* so that the steps of a day fit into a byte */
+};
 
 /* -- one message ------------------------------------------------------------------------------- */
 
@@ -48,22 +52,33 @@ static int64_t finish_ms_of(const struct engine_state *st, const struct queue *q
                                                                : st->replay_finish_ms;
 }
 
-/* Short postponements while nothing succeeds could otherwise go on forever. The due time has been rounded up to its second. */
-static bool restarts_clock(const struct engine_state *st, const struct queue *q,
-                           const struct record_state *r, int64_t due_at) {
-    return is_postponement(q, r) &&
-           (r->image.next_at - r->image.updated_at >= finish_ms_of(st, q) ||
-            q->succeeded_at > due_at - 1000);
+/* Short postponements could otherwise go on forever. A message has no room for its first due time, so it counts the steps by which they
+ * have moved that. */
+static int64_t move_due_at(struct extra *x, int64_t due_at, int64_t next_at, int64_t finish_ms) {
+    const int64_t first_step = due_at / POSTPONED_STEP_MS - x->postponed_steps;
+    const int64_t latest_at = (first_step + 1) * POSTPONED_STEP_MS + POSTPONED_MS_MAX - finish_ms;
+    const int64_t at = MAX(due_at, MIN(next_at, latest_at));
+    x->postponed_steps =
+        (uint8_t)(due_second_of(at) * INT64_C(1000) / POSTPONED_STEP_MS - first_step);
+    return at;
 }
 
-int64_t slot_due_at_after(const struct engine_state *st, const struct slot *s,
+int64_t slot_due_at_after(struct engine_state *st, const struct slot *s,
                           const struct record_state *change) {
     const enum event event = change->event.event;
     const int64_t due_at = slot_due_at(st, s);
+    const struct queue *q = queue_at(st, s->queue);
+    const bool is_postponed = is_postponement(q, change);
     if (event == EVENT_REPLAYED || event == EVENT_REDRIVEN ||
-        restarts_clock(st, queue_at(st, s->queue), change, due_at))
+        (is_postponed && change->image.next_at - change->image.updated_at >= finish_ms_of(st, q))) {
+        if (s->extra != 0)
+            extra_at(st, s->extra)->postponed_steps = 0;
         return 0;
-    return due_at;
+    }
+    /* The due time has been rounded up to its second. */
+    if (!is_postponed || due_at == 0 || s->extra == 0 || q->succeeded_at <= due_at - 1000)
+        return due_at;
+    return move_due_at(extra_at(st, s->extra), due_at, change->image.next_at, finish_ms_of(st, q));
 }
 
 bool slot_is_postponed(const struct engine_state *st, const struct slot *s) {

@@ -1,8 +1,9 @@
 /* The time since which each unfinished message has been due, and the earliest in each queue (src/health/README.md#due-times). Derived
  * from the records, and not part of the checksum. Part of state.h.
  *
- * D1 A message becomes due when it arrives in a queue, or when its delay ends. A redrive sets a new time. So does a postponement,
- *    unless it is shorter than `finish_ms` and no message has succeeded since. Claims, retries and returns keep it.
+ * D1 A message becomes due when it arrives in a queue, or when its delay ends. A redrive sets a new time. So does a postponement
+ *    of at least `finish_ms`. A shorter one needs a success since the due time, and cannot keep the message from being late for more
+ *    than a day. Claims, retries and returns keep the time.
  * D2 A message without an `extra` has not changed since it became due.
  * D3 The ready messages of LANE_NEW are ordered by their arrival, so they need no index, unless they have been letters. Every other
  *    due message is counted in its queue's tree for its stage, which has one node for each second. */
@@ -32,8 +33,8 @@ uint32_t due_second_of(int64_t at);
 
 /* 0 if no worker is expected to finish the message. A delayed one has a time in the future. */
 int64_t slot_due_at(const struct engine_state *st, const struct slot *s);
-/* The time that the message keeps through this change, or 0 if it gets a new one. Call it before the change. */
-int64_t slot_due_at_after(const struct engine_state *st, const struct slot *s,
+/* The time that the message keeps through this change, or 0 if it gets a new one. Call it once, before the change. */
+int64_t slot_due_at_after(struct engine_state *st, const struct slot *s,
                           const struct record_state *change);
 /* True if it has not failed, and has kept its due time through postponements. Its stage is then DUE_RETRYING. */
 bool slot_is_postponed(const struct engine_state *st, const struct slot *s);

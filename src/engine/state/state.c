@@ -574,7 +574,7 @@ void apply_verbatim_copy(struct engine_state *st, struct slot *s, uint64_t posit
     footprint_remove(&st->footprint, st, s);
     s->position8 = position / 8 & POSITION8_MOST;
     x->history += x->history ? distance : 0;
-    x->error += x->error ? distance : 0;
+    x->error = x->error ? (x->error + distance) & EXTRA_POSITION_MAX : 0;
     footprint_add(&st->footprint, st, s);
 }
 
@@ -586,7 +586,7 @@ static void remember(struct engine_state *st, struct slot *s, const struct recor
         line->result.kind != RESULT_NONE)
         x->has_story = true;
     if (is_error)
-        x->error = position;
+        x->error = position & EXTRA_POSITION_MAX;
     x->history_bytes += (uint32_t)bytes;
     st->live_bytes += bytes;
 }

@@ -121,6 +121,7 @@ struct slot {
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
 #define IDEMPOTENCY_UNTIL_MAX ((UINT64_C(1) << 48) - 1) /* above LIMIT_TIME_MS */
 #define EXTRA_TIME_MAX ((INT64_C(1) << 55) - 1)         /* the same */
+#define EXTRA_POSITION_MAX ((UINT64_C(1) << 56) - 1)
 #define BYTES8_MAX ((UINT32_C(1) << 30) - 1)
 #define POSITION8_MOST ((UINT64_C(1) << 55) - 1)
 _Static_assert(sizeof(struct slot) == 56, "the memory of a pending message is a promise");
@@ -146,8 +147,9 @@ struct extra {
     bool is_unroutable : 1;
     bool is_outbound : 1;
     bool is_deferred : 1;
-    uint64_t history; /* position of the newest line of its story, 0 = none */
-    uint64_t error;   /* position of the newest failure since the last replay */
+    uint64_t history;        /* position of the newest line of its story, 0 = none */
+    uint64_t error : 56;     /* position of the newest failure since the last replay */
+    uint8_t postponed_steps; /* due_times.c */
     uint32_t history_bytes;
     uint32_t timer;  /* place in the heap */
     uint32_t letter; /* 0 = none */

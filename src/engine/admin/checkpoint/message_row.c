@@ -163,6 +163,7 @@ void message_row_of(const struct engine_state *st, const struct slot *s, struct 
     c[COLUMN_HISTORY_BYTES] = x->history_bytes;
     c[COLUMN_ERROR8] = x->error ? x->error / 8 - c[COLUMN_HISTORY8] : 0;
     c[COLUMN_DESTINATION] = x->destination;
+    c[COLUMN_POSTPONED_STEPS] = x->postponed_steps;
 }
 
 static bool is_valid(const struct engine_state *st, const uint64_t *c) {
@@ -181,10 +182,13 @@ static void get_extra(const uint64_t *c, struct extra *x) {
                            IDEMPOTENCY_UNTIL_MAX;
     x->history = c[COLUMN_HISTORY8] * 8;
     x->history_bytes = (uint32_t)c[COLUMN_HISTORY_BYTES];
-    x->error = has_flag(c, HAS_ERROR) ? (c[COLUMN_ERROR8] + c[COLUMN_HISTORY8]) * 8 : 0;
+    x->error = has_flag(c, HAS_ERROR)
+                   ? (c[COLUMN_ERROR8] + c[COLUMN_HISTORY8]) * 8 & EXTRA_POSITION_MAX
+                   : 0;
     x->retry_cause = x->error ? RETRY_UNSORTED : RETRY_NONE;
     x->has_story = has_flag(c, HAS_STORY);
     x->destination = (uint8_t)c[COLUMN_DESTINATION];
+    x->postponed_steps = (uint8_t)c[COLUMN_POSTPONED_STEPS];
 }
 
 bool message_row_apply(struct engine_state *st, const struct row *row) {

@@ -63,6 +63,7 @@ enum message_column {
     COLUMN_HOLD_QUEUE,
     COLUMN_HOLD_KEY,
     COLUMN_HOLD_RANK,
+    COLUMN_POSTPONED_STEPS,
     COLUMN_COUNT,
 };
 
