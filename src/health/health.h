@@ -44,21 +44,6 @@ enum health_rule {
     HEALTH_RULE_UNATTENDED,
 };
 
-/* The reasons for HEALTH_RULE_LATE and HEALTH_RULE_DROPS. */
-enum late_reason {
-    LATE_PAUSED,
-    LATE_NO_WORKER,
-    LATE_LIMITED,
-    LATE_BACKLOG,
-    LATE_BLOCKED,
-    LATE_RUNNING,
-    LATE_RETRYING,
-    LATE_POSTPONED,
-    LATE_FAILING,    /* it waits behind failures */
-    LATE_DOWNTIME,   /* only of an incident */
-    LATE_NO_SUCCESS, /* only of drops */
-};
-
 /* The server has refused messages for the queue. Zeros if it has not. */
 struct producer_refusal {
     int64_t since, last_at;

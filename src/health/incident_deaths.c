@@ -6,22 +6,16 @@
 #include "health/incident_outage.h"
 #include "health/incident_triage.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 enum {
-    /* I2. The first two apply where no death is tolerated. */
-    ACTIVE_PAGES_MAX = 3,
-    ACTIVE_ERRORS_MAX = DYING_ACTIVE_MAX - 1,
-    ACTIVE_ERRORS_WITH_TOLERANCE_MAX = 3,
+    ACTIVE_ERRORS_MAX = DYING_ACTIVE_MAX - 1, /* I2 */
     PENDING_MAX = 24,
     RESENT_MAX = 16,
     /* How long a death with a placeholder waits for its error. During an incident, it is probably one more of the same. */
     ERROR_WAIT_MS = 15 * 1000,
     ERROR_WAIT_IN_INCIDENT_MS = 5 * MINUTE_MS,
-    /* After the first success that ends a long stall, messages that still wait for their turn can become late. */
-    CATCH_UP_MS = 10 * MINUTE_MS,
 };
 
 /* -- deaths that belong to no incident yet ----------------------------------------------------- */
@@ -40,7 +34,6 @@ static bool join_pending(struct incident_state *s, const struct pending_deaths *
             s->pending[i].is_known == deaths->is_known &&
             error_id_equal(s->pending[i].harm.error, deaths->harm.error)) {
             harm_add(&s->pending[i].harm, &deaths->harm);
-            s->pending[i].late += deaths->late;
             return true;
         }
     }
@@ -150,8 +143,9 @@ static bool has_room_for_error(const struct incident_state *s, const struct deat
     if (incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
         return false;
     if (limit.allowed > 0)
-        return errors < ACTIVE_ERRORS_WITH_TOLERANCE_MAX;
-    return pages < ACTIVE_PAGES_MAX || incident_list_dying_page(s, s->minute_end) != 0;
+        return errors < INCIDENT_ERRORS_MAX;
+    return pages < INCIDENT_ERRORS_MAX ||
+           incident_list_new_page(s, INCIDENT_DYING, s->minute_end) != 0;
 }
 
 static struct objective_incident *open_dying(struct incident_state *s, struct harm deaths,
@@ -163,17 +157,6 @@ static struct objective_incident *open_dying(struct incident_state *s, struct ha
     incident->harm.minute_deaths = 0;
     incident_list_share_page(s, incident);
     return incident;
-}
-
-/* A muted cause joins any active incident about deaths. */
-static void join_page(struct incident_state *s, const struct death_facts *d,
-                      struct objective_incident *incident) {
-    if (triage_join_page(s, d, s->minute_end) ||
-        !error_facts_of(d, incident->harm.error, s->minute_end).is_muted)
-        return;
-    for (const struct objective_incident *x = s->open; x < incident; x++)
-        if (x->kind == INCIDENT_DYING && x->is_active)
-            incident->page = x->page;
 }
 
 /* True if the leading error has more deaths than are tolerated, even without the others. */
@@ -195,7 +178,8 @@ static void report_tolerated(struct incident_state *s, const struct death_facts 
         if (!join_active(s, &deaths)) {
             if (!has_room_for_error(s, d, limit))
                 deaths.error = ERROR_MIXED;
-            join_page(s, d, open_dying(s, deaths, s->unreported_counts));
+            (void)open_dying(s, deaths, s->unreported_counts);
+            triage_join_page(s, d, s->minute_end);
         }
         s->unreported -= (int64_t)deaths.deaths * EXCESS_PER_LETTER;
         if (limit.allowed > 0 && !next_lead_exceeds(s, d, limit))
@@ -213,9 +197,8 @@ static uint64_t assign_deaths(struct incident_state *s) {
             continue;
         }
         const bool is_known = s->pending[i].is_known;
-        const uint64_t late = s->pending[i].late;
         struct harm deaths = take_pending(s, i);
-        deaths.minute_deaths = deaths.deaths - MIN(late, deaths.deaths);
+        deaths.minute_deaths = deaths.deaths;
         count += deaths.deaths;
         i = 0; /* the list may change before i */
         if (join_active(s, &deaths))
@@ -354,8 +337,7 @@ static bool has_calmed(const struct incident_state *s, const struct death_facts 
                        const struct objective_incident *incident, struct death_limit limit) {
     const bool is_quiet = incident_list_is_quiet(s, incident, INCIDENT_QUIET_MS, s->minute_end);
     if (!incident->is_active || incident->kind != INCIDENT_DYING)
-        return incident->kind == INCIDENT_LATE && is_quiet &&
-               llabs(s->minute_end - incident->recovering_since) >= CATCH_UP_MS;
+        return incident->kind == INCIDENT_LATE && is_quiet;
     return (is_quiet || (limit.allowed > 0 && s->excess <= 0)) &&
            !error_facts_of(d, incident->harm.error, s->minute_end).is_acknowledged;
 }
@@ -366,9 +348,6 @@ static void deactivate_calm(struct incident_state *s, const struct death_facts *
                             struct death_limit limit) {
     for (uint32_t i = s->open_count; i-- > 0;) {
         struct objective_incident *incident = &s->open[i];
-        if (incident->kind == INCIDENT_LATE && incident->recovering_since == 0 &&
-            incident_list_is_quiet(s, incident, 0, s->minute_end))
-            incident->recovering_since = end_of_minute(s->succeeded_at);
         if (has_calmed(s, d, incident, limit))
             incident_list_deactivate(incident);
         if (incident->kind == INCIDENT_DYING && limit.allowed > 0 &&
@@ -396,6 +375,7 @@ static void follow_clock_back(struct incident_state *s, int64_t now) {
     for (uint32_t i = 0; i < s->open_count; i++) {
         struct objective_incident *incident = &s->open[i];
         incident->opened_at = MIN(incident->opened_at, now);
+        incident->outage_at = MIN(incident->outage_at, now);
         incident->harm.harmed_at = MIN(incident->harm.harmed_at, now);
         if (incident->kind == INCIDENT_LATE)
             incident->harm.last_at = MIN(incident->harm.last_at, now);
@@ -461,17 +441,18 @@ bool incidents_note_repeat(struct incident_state *s, const struct objectives *o,
     return is_kept;
 }
 
-/* Adds the death to the page that takes it, if that is open only for its cause. True if the death may open no incident but a surge.
+/* Adds the death to the page that takes it, unless that has a dying incident. True if the death may open no incident but a surge.
  * With a limit of 0, each death that is not acknowledged needs an incident, which keeps its letter. */
 static bool note_if_known(struct incident_state *s, const struct objectives *o,
                           const struct death_note *death, int64_t now) {
     struct objective_incident *taker =
         triage_find_page(s, o, death->error, death->is_placeholder, now);
     const bool is_accepted = death->is_acknowledged || triage_mutes_deaths(s, o, death->is_muted);
-    if (taker == NULL || taker->kind != INCIDENT_UNATTENDED)
+    if (taker == NULL || taker->kind == INCIDENT_DYING)
         return is_accepted;
     taker->harm.harmed_at = MAX(taker->harm.harmed_at, now);
-    return is_accepted || death_limit_of(o, s->lacks_successes).allowed > 0;
+    return is_accepted || (taker->kind == INCIDENT_UNATTENDED &&
+                           death_limit_of(o, s->lacks_successes).allowed > 0);
 }
 
 void incidents_note_death(struct incident_state *s, const struct death_facts *d, int64_t now,
@@ -485,7 +466,6 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
     if (o->triage_ms != 0 && s->triage_from == 0)
         s->triage_from = now;
     s->failed_at = now;
-    const bool was_late = triage_note_late_death(s, death, now);
     const bool is_known = note_if_known(s, o, death, now);
     if (!objectives_limit_deaths(o))
         return;
@@ -495,12 +475,12 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
                               .harmed_at = now,
                               .deaths = 1,
                               .lost = death->leaves_no_letter};
-    outage_note_death(s, &harm);
+    outage_note_death(s, &harm, death->first_failed_at);
     int64_t wait_ms = 0;
     if (death->awaits_error && incident_list_find(s, INCIDENT_DYING, death->error) == NULL)
         wait_ms = incidents_count_active(s, INCIDENT_DYING) > 0 ? ERROR_WAIT_IN_INCIDENT_MS
                                                                 : ERROR_WAIT_MS;
-    add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms), is_known, was_late});
+    add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms), is_known});
 }
 
 /* Moves one death of the entry to another error. */
@@ -509,7 +489,7 @@ static void move_pending(struct incident_state *s, uint32_t index, struct error_
     struct pending_deaths moved = s->pending[index];
     moved.harm.error = to;
     moved.harm.deaths = 1;
-    moved.harm.lost = moved.late = 0;
+    moved.harm.lost = 0;
     moved.judge_at = MIN(moved.judge_at, s->minute_end);
     moved.is_known = is_known;
     if (--s->pending[index].harm.deaths == 0)

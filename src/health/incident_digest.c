@@ -1,8 +1,7 @@
 #include "health/incident_digest.h"
 
 #include "base/hash.h"
-
-enum { MINUTE_MS = 60 * 1000 };
+#include "health/incident_list.h"
 
 static uint64_t mix(uint64_t hash, const uint64_t *parts, size_t count) {
     return hash64(span_of(parts, count * sizeof *parts), hash) | 1;
@@ -15,14 +14,14 @@ static uint64_t digest_incident(uint64_t hash, const struct objective_incident *
     const bool is_dying = incident->kind == INCIDENT_DYING;
     const uint64_t parts[] = {incident->id,
                               incident->page,
-                              incident->is_active,
+                              incident->is_active && incident->kind != INCIDENT_LATE,
                               incident->has_removal,
-                              incident->is_only_running,
                               harm->error.title_hash,
                               incident->first_error.title_hash,
                               incident->kind,
-                              incident->has_outage,
+                              (uint64_t)incident->outage_at / INCIDENT_SHARED_PAGE_MS,
                               (uint64_t)harm->harmed_at / MINUTE_MS,
+                              succeeded_at >= incident->outage_at + INCIDENT_QUIET_MS,
                               succeeded_at >= harm->harmed_at,
                               succeeded_at / MINUTE_MS > harm->harmed_at / MINUTE_MS,
                               is_dying ? (uint64_t)(harm->last_at - harm->first_at) : 0,

@@ -109,11 +109,11 @@ static bool is_recent(const struct objective_incident *incident, int64_t at) {
     return (uint64_t)(at - incident->opened_at) <= INCIDENT_SHARED_PAGE_MS;
 }
 
-uint64_t incident_list_dying_page(const struct incident_state *s, int64_t at) {
+uint64_t incident_list_new_page(const struct incident_state *s, enum incident_kind kind,
+                                int64_t at) {
     /* A page's first incident may have ended, but its id is the time at which that opened. */
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (x->kind == INCIDENT_DYING && is_recent(x, at) &&
-            at - (int64_t)x->page <= INCIDENT_SHARED_PAGE_MS)
+        if (x->kind == kind && is_recent(x, at) && at - (int64_t)x->page <= INCIDENT_SHARED_PAGE_MS)
             return x->page;
     return 0;
 }
@@ -140,8 +140,8 @@ bool incident_list_is_quiet(const struct incident_state *s,
 void incident_list_share_page(struct incident_state *s, struct objective_incident *incident) {
     const struct error_id error = incident_error(incident);
     const bool has_error = error_id_is_known(error);
-    if (incident->kind == INCIDENT_DYING)
-        incident->page = incident_list_dying_page(s, incident->opened_at);
+    if (incident->kind != INCIDENT_SCHEDULE && incident->reason != LATE_NO_WORKER)
+        incident->page = incident_list_new_page(s, incident->kind, incident->opened_at);
     for (const struct objective_incident *x = s->open; has_error && x < incident; x++)
         if (incident->page == incident->id && is_recent(x, incident->opened_at) &&
             error_id_equal(incident_error(x), error))

@@ -4,5 +4,6 @@
 
 #include "health/incidents.h"
 
-void outage_note_death(struct incident_state *s, const struct harm *death);
+/* `first_failed_at` is as in struct death_note. */
+void outage_note_death(struct incident_state *s, const struct harm *death, int64_t first_failed_at);
 void outage_review(struct incident_state *s, const struct incident_facts *f);

@@ -73,7 +73,7 @@ static const char *late_reason_text(enum late_reason reason) {
         [LATE_BLOCKED] = "its key is parked or blocked by an earlier message",
         [LATE_RUNNING] = "its worker has not finished it",
         [LATE_RETRYING] = "it is still being retried",
-        [LATE_POSTPONED] = "it keeps being postponed while no message succeeds",
+        [LATE_POSTPONED] = "it keeps being postponed",
         [LATE_FAILING] = "most attempts are failing",
         [LATE_DOWNTIME] = "it became late while the server was not running",
         [LATE_NO_SUCCESS] = "the workers finish nothing"};
@@ -125,6 +125,18 @@ void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out) {
     buf_add_byte(out, ')');
 }
 
+static void describe_message(const struct incident_view *v, struct buf *out) {
+    if (v->late_reason == LATE_POSTPONED)
+        buf_printf(out, "message %" PRIu64 " keeps being postponed", v->message_id);
+    else if (v->late_reason == LATE_BLOCKED)
+        buf_printf(out, "its key is blocked by message %" PRIu64, v->message_id);
+    else if (v->worker.bytes > 0)
+        buf_printf(out, "worker \"%.*s\" has not finished message %" PRIu64, v->worker.bytes,
+                   v->worker.chars, v->message_id);
+    else
+        buf_printf(out, "its worker has not finished message %" PRIu64, v->message_id);
+}
+
 static void describe_late(const struct incident_view *v, struct buf *out) {
     if (v->age_ms == 0 && v->drops.late_since != 0) {
         describe_late_drops(&v->drops, v->declared.finish_ms, v->late_reason, out);
@@ -141,11 +153,7 @@ static void describe_late(const struct incident_view *v, struct buf *out) {
         describe_lateness(v->age_ms, v->declared.finish_ms, v->late_reason, out);
     } else {
         describe_age(v->age_ms, v->declared.finish_ms, out);
-        if (v->worker.bytes > 0)
-            buf_printf(out, "worker \"%.*s\"", v->worker.bytes, v->worker.chars);
-        else
-            buf_add_str(out, "its worker");
-        buf_printf(out, " has not finished message %" PRIu64, v->message_id);
+        describe_message(v, out);
     }
 }
 
@@ -233,16 +241,23 @@ static void add_fix_for_deaths(const struct incident_view *v, const char *key, s
     }
 }
 
+static void add_inspection(const char *what, struct span queue, uint64_t message, struct buf *out) {
+    char id[24];
+    snprintf(id, sizeof id, " %" PRIu64, message);
+    buf_printf(out, "inspect %s with ", what);
+    add_command("show", queue, id, out);
+}
+
 static void add_late_step(const struct incident_view *v, const char *key, struct buf *out) {
     static const char *const steps[] = {
         [LATE_PAUSED] = "resume the queue with ",
         [LATE_NO_WORKER] = "start the queue's workers",
         [LATE_LIMITED] = "raise max_rate or max_processing",
         [LATE_BACKLOG] = "add workers, because there are too few for this load",
-        [LATE_BLOCKED] = "unpark the key, or resolve its first message",
+        [LATE_BLOCKED] = "unpark the key, or redrive or discard its first message",
         [LATE_RUNNING] = "check that worker, and restart it if it hangs",
         [LATE_POSTPONED] =
-            "check why the handler postpones its jobs, or raise finish_seconds if it is meant to",
+            "check why the handler postpones it, or postpone it by at least finish_seconds if that is intended",
         [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up",
         [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
     const bool has_reason = v->age_ms > 0 || v->drops.since != 0;
@@ -258,6 +273,10 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         buf_add_str(out, steps[v->late_reason]);
     if (has_reason && v->late_reason == LATE_PAUSED)
         add_command("resume", v->queue, "", out);
+    if (v->message_id != 0 && v->late_reason != LATE_RUNNING) {
+        buf_add_str(out, "; ");
+        add_inspection("it", v->queue, v->message_id, out);
+    }
 }
 
 /* A subscription for each instance of an application outlives that instance while its topic has traffic. */
@@ -277,8 +296,9 @@ static void add_redrive(const struct incident_view *v, const char *key, struct b
 static void add_acknowledgement(const struct incident_view *v, const char *key, struct buf *out) {
     buf_add_str(out, "; acknowledge it with ");
     add_command("group", span_str(key), " --ack", out);
-    buf_add_str(out, v->error.is_placeholder ? " to be paged only for a surge until this burst ends"
-                                             : " to be paged only for a surge in the next day");
+    buf_add_str(out, v->error.is_placeholder
+                         ? " to be paged only for a surge or an outage until this burst ends"
+                         : " to be paged only for a surge or an outage in the next day");
 }
 
 static void add_mute(const char *key, struct buf *out) {
@@ -311,13 +331,6 @@ static void add_unattended_step(const struct incident_view *v, const char *key, 
     add_mute(key, out);
 }
 
-static void add_inspection(struct span queue, uint64_t run, struct buf *out) {
-    char id[24];
-    snprintf(id, sizeof id, " %" PRIu64, run);
-    buf_add_str(out, "inspect the run with ");
-    add_command("show", queue, id, out);
-}
-
 static void add_schedule_step(const struct incident_view *v, const char *key, struct buf *out) {
     const struct schedule_fault *fault = &v->schedule;
     if (fault->kind == SCHEDULE_LACKS_ZONE)
@@ -325,7 +338,7 @@ static void add_schedule_step(const struct incident_view *v, const char *key, st
     else if (v->cause != 0)
         add_fix(v, key, out);
     else if (fault->message_id != 0)
-        add_inspection(v->queue, fault->message_id, out);
+        add_inspection("the run", v->queue, fault->message_id, out);
     else if (fault->kind == SCHEDULE_OVERDUE)
         buf_add_str(out, "make room in the queue or on the server");
     else

@@ -19,9 +19,8 @@ struct incident_view {
     int64_t age_ms;          /* of a late message, or 0 if none remains; or of the silence */
     struct drop_facts drops; /* of an active late incident */
     enum late_reason late_reason;
-    /* With LATE_RUNNING, if they are known: */
-    uint64_t message_id;
-    struct scope_text worker;
+    uint64_t message_id;      /* the one that runs, blocks or is postponed; or 0 */
+    struct scope_text worker; /* with LATE_RUNNING */
     struct schedule_fault schedule;
     bool is_push;
     bool has_auto_delete_on_idle; /* the setting of Service Bus */

@@ -34,9 +34,9 @@ static bool takes_harm(const struct incident_state *s, const struct objectives *
                        int64_t now) {
     const int64_t extended_ms =
         o->triage_ms != 0 ? MAX(o->triage_ms, INCIDENT_QUIET_MS) : UNDECLARED_QUIET_MS;
-    return !incident_list_is_quiet(
-        s, incident, triage_extends_page(s, o, is_placeholder) ? extended_ms : INCIDENT_QUIET_MS,
-        now);
+    const int64_t quiet_ms =
+        triage_extends_page(s, o, is_placeholder) ? extended_ms : INCIDENT_QUIET_MS;
+    return incident->kind == INCIDENT_LATE || !incident_list_is_quiet(s, incident, quiet_ms, now);
 }
 
 struct objective_incident *triage_find_page(const struct incident_state *s,
@@ -49,18 +49,7 @@ struct objective_incident *triage_find_page(const struct incident_state *s,
     return NULL;
 }
 
-bool triage_note_late_death(struct incident_state *s, const struct death_note *death, int64_t now) {
-    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
-        if (x->kind == INCIDENT_LATE && error_id_equal(x->first_error, death->error) &&
-            x->harm.first_at <= death->due_at && death->due_at <= x->harm.last_at) {
-            x->harm.harmed_at = MAX(x->harm.harmed_at, now);
-            return true;
-        }
-    }
-    return false;
-}
-
-bool triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now) {
+void triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now) {
     struct incident_state earlier = *s;
     struct objective_incident *incident = &s->open[--earlier.open_count];
     const struct error_id error = incident_error(incident);
@@ -68,32 +57,6 @@ bool triage_join_page(struct incident_state *s, const struct death_facts *d, int
         &earlier, d->objectives, error, error_facts_of(d, error, now).is_placeholder, now);
     if (taker != NULL)
         incident->page = taker->page;
-    return taker != NULL;
-}
-
-bool triage_join_quiet_page(struct incident_state *s, const struct incident_facts *f,
-                            struct objective_incident *late) {
-    const struct error_facts facts = error_facts_of(&f->deaths, late->first_error, f->now);
-    if (!error_id_is_known(late->first_error) ||
-        !triage_extends_page(s, &f->objectives, facts.is_placeholder) ||
-        f->late_without_success >= OUTAGE_LATE_MESSAGES)
-        return false;
-    for (struct objective_incident *x = s->open; x < late; x++) {
-        if (x->kind == INCIDENT_UNATTENDED && error_id_equal(x->harm.error, late->first_error)) {
-            late->page = x->page;
-            x->has_outage = false; /* that one is over, so the next must page */
-            return true;
-        }
-    }
-    return false;
-}
-
-bool triage_is_on_quiet_page(const struct incident_state *s,
-                             const struct objective_incident *late) {
-    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
-        if (x != late && x->page == late->page && x->is_active)
-            return false;
-    return late->is_taken;
 }
 
 /* -- the end of an incident -------------------------------------------------------------------- */
@@ -117,6 +80,8 @@ void triage_end_incident(struct incident_state *s, const struct death_facts *d, 
                          int64_t now) {
     struct objective_incident *incident = &s->open[index], *sibling = find_sibling(s, incident);
     const struct error_id error = incident_error(incident);
+    if (sibling != NULL)
+        sibling->outage_at = MAX(sibling->outage_at, incident->outage_at);
     if (sibling != NULL && sibling->kind == INCIDENT_UNATTENDED)
         sibling->harm.harmed_at = MAX(sibling->harm.harmed_at, incident->harm.harmed_at);
     if (sibling != NULL || !keeps_page_open(error_facts_of(d, error, now))) {
@@ -127,7 +92,7 @@ void triage_end_incident(struct incident_state *s, const struct death_facts *d, 
     incident->kind = INCIDENT_UNATTENDED;
     incident->harm.error = error;
     incident->history = (struct death_history){.peak = death_history_peak(&incident->history)};
-    incident->has_removal = incident->is_only_running = incident->is_taken = false;
+    incident->has_removal = false;
     incident->unproven = 0;
     s->must_count_letters = true;
 }

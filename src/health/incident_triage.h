@@ -13,15 +13,8 @@ bool triage_mutes_deaths(const struct incident_state *s, const struct objectives
 struct objective_incident *triage_find_page(const struct incident_state *s,
                                             const struct objectives *o, struct error_id error,
                                             bool is_placeholder, int64_t now);
-/* True if a late incident has reported the message with this error. Its page then takes the death, however long that has taken. */
-bool triage_note_late_death(struct incident_state *s, const struct death_note *death, int64_t now);
-/* Moves the newest incident to such a page. False if there is none. */
-bool triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now);
-/* Moves a new late incident to a page that is open for its error, but has been quiet. False if there is none. */
-bool triage_join_quiet_page(struct incident_state *s, const struct incident_facts *f,
-                            struct objective_incident *late);
-/* True if only inactive incidents share its page. */
-bool triage_is_on_quiet_page(const struct incident_state *s, const struct objective_incident *late);
+/* Moves the newest incident to such a page, if there is one. */
+void triage_join_page(struct incident_state *s, const struct death_facts *d, int64_t now);
 /* I9. Call it instead of incident_list_end once the harm of an incident is over. */
 void triage_end_incident(struct incident_state *s, const struct death_facts *d, uint32_t index,
                          int64_t now);

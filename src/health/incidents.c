@@ -61,15 +61,12 @@ static bool is_same_delay(const struct objective_incident *earlier,
            later->opened_at - earlier->opened_at <= INCIDENT_SHARED_PAGE_MS;
 }
 
-/* For a late or schedule incident that has just opened. An earlier error does not explain why the workers are gone. */
+/* For a late or schedule incident that has just opened. */
 static void share_page(struct incident_state *s, const struct incident_facts *f,
-                       struct objective_incident *incident) {
-    incident->first_error = f->error_of(f->ctx, incident);
+                       struct objective_incident *incident, bool may_join_error) {
     incident_list_share_page(s, incident);
-    if (incident->page == incident->id && !f->lacks_workers)
-        incident->is_taken =
-            triage_join_page(s, &f->deaths, f->now) ||
-            (incident->kind == INCIDENT_LATE && triage_join_quiet_page(s, f, incident));
+    if (incident->page == incident->id && may_join_error)
+        triage_join_page(s, &f->deaths, f->now);
     for (const struct objective_incident *x = s->open;
          x < incident && incident->page == incident->id; x++)
         if (is_same_delay(x, incident))
@@ -78,33 +75,71 @@ static void share_page(struct incident_state *s, const struct incident_facts *f,
 
 /* -- late messages ----------------------------------------------------------------------------- */
 
-/* A hung job does not explain messages that are not running, unless they follow it closely. Nor does the page of a known error explain
- * absent workers or another error. */
-static bool explains_harm(const struct objective_incident *incident, const struct incident_facts *f,
-                          bool is_running) {
-    if (incident->is_taken &&
-        (f->lacks_workers || (error_id_is_known(f->newest_late_error) &&
-                              !error_id_equal(f->newest_late_error, incident->first_error))))
-        return false;
-    return !incident->is_only_running || is_running ||
-           f->now - incident->harm.harmed_at <= INCIDENT_SHARED_PAGE_MS;
+/* Its messages have only waited for a worker. */
+static bool is_about_waiting(const struct objective_incident *late) {
+    return late->reason <= LATE_BACKLOG;
+}
+
+/* Messages that are late for another reason can keep the incident of a backlog open long after the backlog. */
+static bool takes_lateness(const struct incident_state *s, const struct objective_incident *x,
+                           int64_t now) {
+    return x->kind == INCIDENT_LATE &&
+           !(is_about_waiting(x) && incident_list_is_quiet(s, x, INCIDENT_QUIET_MS, now));
+}
+
+/* I3. An outage or an absence of the workers also explains the backlog that it leaves. */
+static bool explains(const struct objective_incident *late, struct late_subject subject) {
+    if (error_id_is_known(subject.error))
+        return error_id_equal(late->first_error, subject.error) &&
+               is_about_waiting(late) == (subject.reason == LATE_BACKLOG);
+    if (subject.reason == LATE_BACKLOG)
+        return is_about_waiting(late);
+    return late->reason == subject.reason &&
+           (!error_id_is_known(late->first_error) || !error_id_is_mixed(subject.error));
+}
+
+/* The newest incident that takes such messages, or else a new one. */
+static struct objective_incident *need_late_incident(struct incident_state *s,
+                                                     const struct incident_facts *f,
+                                                     struct harm harm,
+                                                     struct late_subject subject) {
+    unsigned errors = 0;
+    for (uint32_t i = s->open_count; i-- > 0;) {
+        if (!takes_lateness(s, &s->open[i], f->now))
+            continue;
+        if (explains(&s->open[i], subject))
+            return &s->open[i];
+        errors += error_id_is_known(s->open[i].first_error);
+    }
+    if (errors >= INCIDENT_ERRORS_MAX && error_id_is_known(subject.error)) /* I2 */
+        return need_late_incident(s, f, harm, (struct late_subject){.reason = subject.reason});
+    struct objective_incident *incident = incident_list_open(s, INCIDENT_LATE, f->now, harm);
+    incident->reason = subject.reason;
+    incident->first_error = error_id_is_known(subject.error) ? subject.error : ERROR_MIXED;
+    /* Who has accepted a dead letter has not accepted that it blocks healthy messages. */
+    share_page(s, f, incident, subject.reason != LATE_BLOCKED);
+    return incident;
 }
 
 /* I1 */
 static void add_late_harm(struct incident_state *s, const struct incident_facts *f,
-                          const struct harm *harm, bool is_running) {
-    struct objective_incident *incident = incident_list_find(s, INCIDENT_LATE, harm->error);
-    if (incident != NULL && !explains_harm(incident, f, is_running))
-        incident->is_active = false;
-    if (incident == NULL || !incident->is_active) {
-        incident = incident_list_open(s, INCIDENT_LATE, f->now, *harm);
-        incident->is_only_running = true;
-        share_page(s, f, incident);
-    }
-    harm_add(&incident->harm, harm);
-    incident->is_only_running &= is_running;
+                          struct harm harm, struct late_subject subject) {
+    struct objective_incident *incident = need_late_incident(s, f, harm, subject);
+    for (struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        x->is_active = x->kind == INCIDENT_LATE ? x == incident : x->is_active;
+    harm_add(&incident->harm, &harm);
     incident->has_removal = false;
-    incident->recovering_since = 0;
+}
+
+/* A stall that starts to lose messages is still the same problem. */
+static struct late_subject subject_of_drops(const struct incident_state *s,
+                                            const struct incident_facts *f) {
+    const struct objective_incident *stall = incident_list_find(s, INCIDENT_LATE, ERROR_MIXED);
+    if (f->lacks_workers || f->drops.lacks_workers)
+        return (struct late_subject){.reason = LATE_NO_WORKER};
+    if (stall != NULL && s->succeeded_at < stall->opened_at)
+        return (struct late_subject){stall->reason, stall->first_error};
+    return (struct late_subject){.reason = LATE_BACKLOG};
 }
 
 static bool has_message_due(const struct incident_facts *f, int64_t from, int64_t until) {
@@ -112,7 +147,7 @@ static bool has_message_due(const struct incident_facts *f, int64_t from, int64_
            (f->oldest_due_at >= from || f->newest_due_at(f->ctx, until) >= from);
 }
 
-/* I4, I8. The newest incident also has the messages that are about to become late. */
+/* I4, I8. The incident with the newest late message also has those that are about to become late. */
 static bool late_has_ended(const struct incident_state *s, const struct incident_facts *f,
                            const struct objective_incident *incident, bool is_newest) {
     const int64_t finish_ms = f->objectives.finish_ms;
@@ -130,30 +165,29 @@ static bool late_has_ended(const struct incident_state *s, const struct incident
            !has_message_due(f, harm->first_at, until);
 }
 
+/* The due time of the newest message that an open incident has reported as late, or 0. */
+static int64_t newest_reported_at(const struct incident_state *s) {
+    int64_t newest = 0;
+    for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++)
+        newest = x->kind == INCIDENT_LATE ? MAX(newest, x->harm.last_at) : newest;
+    return newest;
+}
+
 static void review_late(struct incident_state *s, const struct incident_facts *f) {
-    int64_t reported_until = 0;
-    for (uint32_t i = s->open_count; i-- > 0;) {
-        const struct objective_incident *incident = &s->open[i];
-        if (incident->kind != INCIDENT_LATE)
-            continue;
-        if (late_has_ended(s, f, incident, reported_until == 0))
+    for (uint32_t i = s->open_count; i-- > 0;)
+        if (s->open[i].kind == INCIDENT_LATE &&
+            late_has_ended(s, f, &s->open[i], s->open[i].harm.last_at == newest_reported_at(s)))
             triage_end_incident(s, &f->deaths, i, f->now);
-        else
-            reported_until = MAX(reported_until, incident->harm.last_at);
-    }
+    const int64_t reported_until = newest_reported_at(s);
     if (f->newest_late_at > reported_until) {
         const struct harm harm = {.first_at = MAX(f->oldest_due_at, reported_until + 1),
                                   .last_at = f->newest_late_at,
                                   .harmed_at = f->now};
-        add_late_harm(s, f, &harm, f->is_newest_late_running);
+        add_late_harm(s, f, harm, f->newest_late_subject(f->ctx));
     }
     if (f->drops.late_since != 0) {
         const struct harm harm = {.first_at = f->drops.since, .harmed_at = f->drops.last_at};
-        /* Nothing has succeeded for as long, so a hung job and the drops are one problem. */
-        struct objective_incident *active = incident_list_find(s, INCIDENT_LATE, harm.error);
-        if (active != NULL)
-            active->is_only_running = false;
-        add_late_harm(s, f, &harm, false);
+        add_late_harm(s, f, harm, subject_of_drops(s, f));
     }
 }
 
@@ -207,7 +241,8 @@ static void review_schedules(struct incident_state *s, const struct incident_fac
         struct objective_incident *incident =
             incident_list_open(s, INCIDENT_SCHEDULE, f->now, harm);
         incident->schedule = x->schedule;
-        share_page(s, f, incident);
+        incident->first_error = f->schedule_error(f->ctx, incident);
+        share_page(s, f, incident, !f->lacks_workers);
     }
     free(s->awaited);
     s->awaited = awaited;

@@ -5,10 +5,10 @@
  *
  * I1 A message that becomes late belongs to an active incident. So do drops that have continued for as long, and a death, unless the
  *    objective tolerates it. The exceptions are the causes that a person has acknowledged or muted, or that an open page takes.
- * I2 At most one late incident is active, and one for each error. The fourth active error stands for all further ones. Acknowledged
- *    errors do not count, and where no death is tolerated, those of one page count as one, up to twelve in all.
- * I3 An incident that has become inactive takes no more harm, so it hides nothing. Its page can still take a new incident
- *    of the same error (incident_triage.h).
+ * I2 At most one late incident is active, and one dying incident for each error. In each kind, the fourth error stands for all further
+ *    ones. Acknowledged deaths do not count, and where no death is tolerated, the errors of one page count as one, up to twelve in all.
+ * I3 An incident takes only harm of its own subject. A dying one that has become inactive takes none, whereas a late one can become
+ *    active again. Its page can also take a new incident of the same error (incident_triage.h).
  * I4 A death ends no incident. Where no death is tolerated, only a mute ends one while a letter of it is stored.
  * I5 Ids grow, the list is in their order, and a page has the id of its first incident. It can have incidents of several kinds.
  * I6 A new incident is never dropped. Old ones merge instead, until its kind has fewer than INCIDENT_INACTIVE_MAX inactive incidents, or
@@ -30,8 +30,7 @@ enum {
     INCIDENT_LOSS_MS = 24 * 3600 * 1000, /* for which a death without a letter keeps it open */
     INCIDENT_INACTIVE_MAX = 16,          /* of one kind */
     INCIDENT_SCHEDULE_PAGES_MAX = 16,
-    OUTAGE_LATE_MESSAGES =
-        3, /* without a success, which no acknowledgement, mute or quiet page hides */
+    INCIDENT_ERRORS_MAX = 3,       /* I2 */
     INCIDENT_ACTIVE_MAX = 15,      /* besides those about schedules */
     INCIDENT_RESENT_IDS_MAX = 256, /* the widest range of ids that the review may look up */
 };
@@ -45,6 +44,21 @@ enum incident_kind {
     INCIDENT_UNATTENDED
 };
 #define INCIDENT_KIND_COUNT 5
+
+/* Why messages are late or dropped. Stored by number: append only. */
+enum late_reason {
+    LATE_PAUSED,
+    LATE_NO_WORKER,
+    LATE_LIMITED,
+    LATE_BACKLOG,
+    LATE_BLOCKED,
+    LATE_RUNNING,
+    LATE_RETRYING,
+    LATE_POSTPONED,
+    LATE_FAILING,    /* it waits behind failures */
+    LATE_DOWNTIME,   /* only of an incident */
+    LATE_NO_SUCCESS, /* only of drops */
+};
 
 /* Two are the same error if either member agrees: an outage has many causes with one title, and a cause's title can change. Zeros stand
  * for several errors. A masked message says nothing about its error, so such a title agrees with no other cause. */
@@ -84,14 +98,11 @@ struct objective_incident {
     enum incident_kind kind;
     enum incident_kind first_kind; /* unattended: the kind with which it opened (I9) */
     bool is_active;
-    bool is_taken; /* late, schedule: an earlier page of its error has taken it */
-    bool
-        has_removal; /* late: an operator has removed one of its messages since the last harm or death */
-    bool is_only_running; /* late: all its messages were running when they became late */
-    bool has_outage;      /* more than ten messages in a row have died or become late */
+    /* late: an operator has removed one of its messages since the last harm or death */
+    bool has_removal;
+    enum late_reason reason; /* late: as in struct late_subject */
     int64_t opened_at;
-    int64_t
-        recovering_since; /* late: the end of the first minute with a success after its last harm, or 0 */
+    int64_t outage_at; /* the last harm of an outage that its page has reported, or 0 */
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
     uint64_t letters;  /* dying: those that are unresolved; unattended: those that are so */
@@ -122,8 +133,6 @@ struct pending_deaths {
     struct harm harm;
     int64_t judge_at; /* the end of a minute; 0 once they have been judged and tolerated */
     bool is_known;    /* as in struct known_deaths */
-    uint64_t
-        late; /* those that a page has reported as late messages, which are no surge; not stored */
 };
 
 /* The recent deaths of an error that is acknowledged, or that an open page takes. They open no incident but a surge. */
@@ -149,7 +158,7 @@ struct incident_state {
     struct finish_counts unreported_counts; /* of the whole queue, since that was 0 */
     int64_t succeeded_at;
     struct harm
-        streak; /* the deaths in a row that may be an outage, unless a success has followed the first */
+        streak; /* the deaths that may be an outage, unless a success has followed the first */
     int64_t silent_from; /* the last success or the declaration; 0 without `success_ms` */
     int64_t
         triage_from; /* no letter is unattended for longer; 0 without `triage_ms`, and before the first letter */
@@ -203,7 +212,7 @@ static inline void incidents_note_successes(struct incident_state *s, int64_t no
 struct death_note {
     struct error_id error;
     int64_t died_at;
-    int64_t due_at; /* of the message, or 0 */
+    int64_t first_failed_at; /* 0 if this is the first failure */
     bool leaves_no_letter;
     bool awaits_error; /* it has a placeholder, which a report may still replace */
     bool is_placeholder, is_acknowledged, is_muted; /* of its own cause */
@@ -257,14 +266,19 @@ struct overdue_cause {
         has_moved_letters; /* a merge, a split or a regrouping has given it letters of another cause */
 };
 
+/* What makes a message late. */
+struct late_subject {
+    /* LATE_NO_WORKER includes a pause, and LATE_BACKLOG every other reason for which a ready message waits. */
+    enum late_reason reason;
+    struct error_id error; /* zeros if there is none; ERROR_UNKNOWN until a restart has found it */
+};
+
 struct incident_facts {
     int64_t now;
     struct objectives objectives;
     struct death_facts deaths;
     /* The due times of the oldest unfinished message, and of the newest one that is late; or 0. */
     int64_t oldest_due_at, newest_late_at;
-    bool is_newest_late_running;
-    struct error_id newest_late_error; /* if that one is being retried; otherwise zeros */
     uint64_t late_without_success; /* late retries whose first failure no success has followed */
     bool lacks_workers;            /* they are absent, or the queue is paused */
     struct drop_facts drops;
@@ -277,8 +291,9 @@ struct incident_facts {
     /* The letters of a dying or unattended incident that its queue has. It may be too high, unless there are none. */
     uint64_t (*count_letters)(void *ctx, const struct objective_incident *incident);
     struct resent_outcomes (*count_resent)(void *ctx, const struct resent_letters *letters);
-    /* The error behind a late or schedule incident, or zeros. */
-    struct error_id (*error_of)(void *ctx, const struct objective_incident *incident);
+    struct late_subject (*newest_late_subject)(void *ctx);
+    /* The error behind a schedule's incident, or zeros. */
+    struct error_id (*schedule_error)(void *ctx, const struct objective_incident *incident);
     void *ctx;
 };
 

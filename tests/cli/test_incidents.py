@@ -48,7 +48,7 @@ def test_a_queue_lists_its_incidents_and_its_snooze(serve):
     assert [" ".join(fact.split()) for fact in (facts[0], *facts[2:])] == [
         "summary 1 message has died (objective: 0%)", f"cause {cause}",
         f"next step fix the error, which `nixie group {cause}` shows, and redrive the letters with `nixie redrive jobs group:{cause}`; "
-        f"acknowledge it with `nixie group {cause} --ack` to be paged only for a surge in the next day",
+        f"acknowledge it with `nixie group {cause} --ack` to be paged only for a surge or an outage in the next day",
         "ends when its dead letters are discarded or successfully redriven"]
     assert "red" in facts[1] and "\x1b" not in text and "health.incidents" not in text and "are snoozed" not in text
 

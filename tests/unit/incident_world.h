@@ -27,7 +27,9 @@ struct world {
         bool is_muted;
     } causes[128]; /* by the name of the error */
     struct overdue_cause overdue[128];
-    char failing; /* the error of the late messages and the runs */
+    char failing;            /* the error of the late messages and the runs */
+    enum late_reason reason; /* of the newest late message */
+    int64_t first_failed_at; /* of the messages that await a retry, or 0 */
 };
 
 static struct error_id error_named(char name) {
@@ -133,11 +135,13 @@ static void list_overdue(struct world *w) {
 static void succeed(struct world *w, uint64_t count) {
     incidents_advance(&w->state, &w->facts.deaths, w->facts.now);
     incidents_note_successes(&w->state, w->facts.now, count);
+    w->facts.late_without_success = 0;
 }
 
 static struct death_note death_of(struct world *w, char error, int64_t died_at) {
     return (struct death_note){error_named(error),
                                .died_at = died_at,
+                               .first_failed_at = w->first_failed_at,
                                .leaves_no_letter = error == '!',
                                .awaits_error = error == '?',
                                .is_placeholder = error == '?',
@@ -156,7 +160,14 @@ static void decide(struct world *w, char step, char error) {
     w->state.must_count_letters = true;
 }
 
-static struct error_id error_of(void *ctx, const struct objective_incident *incident) {
+static struct late_subject newest_late_subject(void *ctx) {
+    const struct world *w = ctx;
+    if (w->facts.lacks_workers)
+        return (struct late_subject){.reason = LATE_NO_WORKER};
+    return (struct late_subject){w->reason, error_named(w->failing)};
+}
+
+static struct error_id schedule_error(void *ctx, const struct objective_incident *incident) {
     (void)incident;
     return error_named(((const struct world *)ctx)->failing);
 }
@@ -203,8 +214,12 @@ static void change_letter(struct world *w, char step, char error) {
 
 static void change_due_times(struct world *w, long count, char step) {
     struct incident_facts *f = &w->facts;
-    if (step == 'L' || step == 'H') {
-        f->is_newest_late_running = step == 'H';
+    if (strchr("LHBPQ", step) != NULL) {
+        w->reason = step == 'H'                      ? LATE_RUNNING
+                    : step == 'B'                    ? LATE_BLOCKED
+                    : step == 'P'                    ? LATE_POSTPONED
+                    : step == 'Q' || w->failing == 0 ? LATE_BACKLOG
+                                                     : LATE_RETRYING;
         w->due_times[w->due_count++] = f->now - f->objectives.finish_ms;
     } else if (step == 'O') {
         w->due_count = count > 0;
@@ -252,18 +267,21 @@ static void take_step(struct world *w, long count, char step, char name) {
         break;
     case 'R': /* so many messages await a retry; each death is one of them */
         f->deaths.retrying = (uint64_t)count;
+        w->first_failed_at = f->now;
         break;
     case 'a': /* a person acknowledges a cause, */
     case 'u': /* mutes it, */
     case 'z': /* or resolves it */
         decide(w, step, name);
         break;
-    case 'W': /* the workers are gone */
-        f->lacks_workers = true;
+    case 'W': /* the workers go or return */
+        f->lacks_workers = !f->lacks_workers;
         break;
     case 'E': /* from now on, late messages and runs have this error */
         w->failing = name;
-        f->newest_late_error = error_named(name);
+        break;
+    case 'G': /* so many late messages have failed without a success since */
+        f->late_without_success = (uint64_t)count;
         break;
     case 'x': /* an operator removes letters, or they succeed, */
     case 't': /* they are sent to another queue, */
@@ -274,8 +292,11 @@ static void take_step(struct world *w, long count, char step, char name) {
         while (count-- > 0)
             change_letter(w, step, name);
         break;
-    case 'L': /* a message becomes late while it waits, */
-    case 'H': /* or while it runs; */
+    case 'L': /* a message becomes late while it waits or is retried, */
+    case 'H': /* while it runs, */
+    case 'B': /* while it is blocked, */
+    case 'P': /* while it is postponed, */
+    case 'Q': /* or while it waits behind failures; */
     case 'F': /* the first late message finishes, */
     case 'N': /* or the newest; */
     case 'O': /* the oldest message is so many minutes old, and none is late */
@@ -328,7 +349,8 @@ static struct world *world_new(const struct objectives *objectives) {
         .count_resent = count_resent,
         .deaths = {&w->facts.objectives, 0, error_facts, peak_deaths, count_deaths, w},
         .overdue_causes = w->overdue,
-        .error_of = error_of,
+        .newest_late_subject = newest_late_subject,
+        .schedule_error = schedule_error,
         .ctx = w};
     incidents_judge(&w->state, &w->facts);
     return w;

@@ -32,14 +32,33 @@ static const struct {
     {&finish, "L 1m s 29m L", "late"},
     {&finish, "L 1m s 30m L", "(late) late"}, /* I3 */
     {&finish, "L 1m s 30m L 1m 0O s", ""},
-    {&finish, "L 99m s 10m L", "late"},
-    {&finish, "L 99m s 11m L", "(late) late"},
-    {&finish, "H 9m H 5m L 9m L 9m H 9m L", "late"},
+    {&finish, "L 99m s 1m L", "(late) late"},
+    {&finish, "H 5m L", "(late) late+"},
+    {&finish, "H 9m H 5m L 9m L 9m H 9m L", "(late) late"},
     {&finish, "H 6m L 9m H 9m L", "(late) late"},
     {&finish, "H 6m L 1m N s", "(late)"}, /* I8 */
     {&finish, "H 6m L 1m N", "(late) late"},
     {&finish, "H 6m L 1m N s 6m L", "(late) late"},
     {&finish, "H 6m L 1m F s", "late"},
+
+    /* The subjects of late messages */
+    {&finish, "EA L 6m L 1m s 600m L", "late"},
+    {&finish, "EA L 6m EB L 6m EA L 6m EB L", "(late) late"},
+    {&finish, "EA L 1m EB L", "(late) late+"},
+    {&finish, "EA L 1m W L", "(late) late"},
+    {&finish, "EA L 6m E L", "(late) late"},
+    {&finish, "EA L 6m E P", "(late) late"},
+    {&finish, "EA L 6m Q 6m E L", "(late) late+"},
+    {&finish, "L 6m EA Q", "(late) late"},
+    {&finish, "L 6m W L", "(late) late"},
+    {&finish, "W L 6m W L", "late"},
+    {&finish, "W L 1m W s 30m W L", "(late) late"},
+    {&finish, "EA L 6m W L 6m W L 1m N N s", "late"},
+    {&finish, "EA L 6m EB L 6m EC L 6m ED L 6m EE L 6m EF L", "(late) (late) (late) late"}, /* I2 */
+    {&finish, "B 1m s 45m B 1m s 9999m B", "late"},
+    {&finish, "P 1m s 45m P 6m H", "(late) late"},
+    {&finish, "EA L 6m B", "late"},
+    {&triage, "dA 1440m 6m EA B", "kept:A late"},
 
     /* A share of 0 */
     {&zero, "dA", ""}, /* I7 */
@@ -175,19 +194,25 @@ static const struct {
     {&triage_zero, "dA 1m s 40m dA 1m", "(dying:A) dying:A"},
 
     /* Outages of a known cause */
-    {&tenth, "aA 1m s 1m 5dA 29m 5dA 1m", ""},
-    {&tenth, "aA 1m s 1m 5dA 29m 6dA 1m", ""},
-    {&tenth, "aA 1m s 1m 5dA 30m 6dA", "dying:A"},
+    {&tenth, "aA 1m s 1m 5dA 4m 6dA 1m", ""},
+    {&tenth, "aA 1m s 1m 5dA 5m 5dA 1m", ""},
+    {&tenth, "aA 1m s 1m 5dA 5m 6dA", "dying:A"},
+    {&tenth, "aA 1m 11R s 1m 5dA 5m 6dA", ""},
     {&tenth, "aA 1m s 1m 5dA 15m s 15m 6dA 1m", ""},
-    {&tenth, "aA 1m s 1m 5dA 30m 6dA 99m s 99m 9dA 30m 9dA 1m", "dying:A"},
+    {&tenth, "aA 1m s 1m 5dA 5m 6dA 29m s 1m 5dA 5m 6dA", "dying:A"},
+    {&tenth, "aA 1m s 1m 5dA 5m 6dA 30m s 1m 5dA 5m 6dA", "(dying:A) dying:A"},
+    {&triage, "EA L 11G 1m s 29m s 60m L 11G", "late"},
+    {&triage, "EA L 11G 1m s 30m s 60m L 10G", "late"},
+    {&triage, "EA L 11G 1m s 30m s 60m L 11G 60m L", "(late) late"},
     {&tenth, "C aA 1m 5dA 30m 6dA 1m", ""},
     {&triage, "dA 1m s 1000m dA 440m 1m s 1m 5dA 30m 6dA", "kept:A dying:A"},
-    {&triage, "30dA 1m 999s 600m 5dA 30m 6dA 1m", "kept:A"},
+    {&triage, "30dA 1m 999s 600m 5dA 5m 6dA 1m", "kept:A"},
+    {&triage, "30dA 1m 999s 600m s 1m 5dA 5m 6dA 1m", "kept:A dying:A"},
 
     /* Muted causes */
     {&triage, "uA 20dA 1m", "dying:A"},
     {&triage, "uA 20dA dB 1m", "dying:B"},
-    {&triage, "uA 20dA dB 9m 20dA 1m", "dying:B dying:A+"},
+    {&triage, "uA 20dA dB 9m 20dA 1m", "dying:B dying:A"},
     {&triage, "uA 20dA 1m 999s 1m", ""},
 
     /* Errors that are reported late */

@@ -49,16 +49,16 @@ static struct resent_outcomes count_resent(void *ctx, const struct resent_letter
     return incident_count_resent(r->engine, r->queue, letters);
 }
 
-static struct error_id error_of(void *ctx, const struct objective_incident *incident) {
+static struct late_subject newest_late_subject(void *ctx) {
     const struct review *r = ctx;
-    struct incident_view v = {.incident = incident,
-                              .declared = queue_objectives(r->engine, r->queue)};
-    if (incident->kind == INCIDENT_LATE)
-        v.cause = lateness_explain(r->engine, r->queue, r->now, &v);
-    else
-        add_schedule(r->engine, r->queue, r->now, &v);
-    const struct span title = engine_cause_title(r->engine, v.cause);
-    return title.n > 0 ? error_id_of(v.cause, title) : (struct error_id){0};
+    return lateness_newest_subject(r->engine, r->queue, r->now);
+}
+
+static struct error_id schedule_error(void *ctx, const struct objective_incident *incident) {
+    const struct review *r = ctx;
+    struct incident_view v = {.incident = incident};
+    add_schedule(r->engine, r->queue, r->now, &v);
+    return lateness_error_of(r->engine, v.cause);
 }
 
 /* The caller frees the result. */
@@ -84,7 +84,8 @@ void review_incidents(struct engine *e, struct queue *q, int64_t now) {
                                .count_letters = count_letters,
                                .count_resent = count_resent,
                                .deaths = death_facts_of(&deaths),
-                               .error_of = error_of,
+                               .newest_late_subject = newest_late_subject,
+                               .schedule_error = schedule_error,
                                .ctx = &review};
     late_retries_review(e, q, f.objectives.finish_ms, now);
     if (f.objectives.finish_ms != 0)
@@ -162,7 +163,7 @@ struct incident_view engine_incident(struct engine *e, int64_t now, struct span 
     v.error = engine_error_facts(e, now, queue, incident_error(incident));
     v.limit = death_limit_of(&v.declared, v.lacks_successes);
     if (incident->kind == INCIDENT_LATE)
-        (void)lateness_explain(e, q, now, &v);
+        lateness_explain(e, q, now, &v);
     else if (incident->kind == INCIDENT_DYING)
         v.cause = cause_of_deaths(e, q, incident);
     else if (incident->kind == INCIDENT_SILENT)

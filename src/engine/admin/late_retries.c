@@ -9,6 +9,7 @@
 enum {
     VISITS_MAX = 8192,
     EXCUSED_CAUSES_MAX = 64,
+    OUTAGE_LATE_MESSAGES = 3, /* without a success, which no acknowledgement or mute hides */
     OUTAGE_KEPT_MS = 2 * 3600 * 1000, /* for which a mute does not end an outage's incident */
 };
 
@@ -30,6 +31,7 @@ struct walk {
     int visits;
     int64_t failed_at; /* the latest first failure of a late message */
     struct late_retries found;
+    struct late_retry newest; /* including the excused ones */
 };
 
 static void list_excused(struct walk *w, const struct queue *q, int64_t now) {
@@ -67,6 +69,11 @@ static void keep_earlier(int64_t *earliest, int64_t at) {
     *earliest = *earliest == 0 ? at : MIN(*earliest, at);
 }
 
+static void keep_newer(struct late_retry *newest, struct late_retry late) {
+    if (late.due_at != 0 && late.due_at >= newest->due_at)
+        *newest = late;
+}
+
 static void visit(struct walk *w, const struct slot *s) {
     const struct engine_state *st = &w->engine->st;
     const struct extra *x = slot_extra(st, s);
@@ -75,23 +82,27 @@ static void visit(struct walk *w, const struct slot *s) {
     const int64_t due_at = slot_due_at(st, s);
     const struct retry_cause *cause = slot_retry_cause(st, s);
     const struct excused_cause *excuse = find_excuse(w, cause);
-    if (due_at <= w->late_until) {
+    const struct late_retry late = {
+        .due_at = due_at <= w->late_until ? due_at : 0,
+        .cause =
+            cause != NULL && !health_is_downtime_cause(w->engine, cause) ? cause->image.key : 0,
+        .is_postponed = cause == NULL && slot_is_postponed(st, s),
+        .is_unsorted = slot_is_unsorted(st, s)};
+    if (late.due_at != 0) {
         w->found.without_success += x->first_failed_at > w->succeeded_at;
         w->failed_at = MAX(w->failed_at, (int64_t)x->first_failed_at);
+        if (late.is_postponed && w->found.postponed_id == 0)
+            w->found.postponed_id = s->id;
     }
+    keep_newer(&w->newest, late);
     if (excuse == NULL || !excuse->is_muted)
         keep_earlier(&w->found.oldest_unmuted_at, due_at);
-    if (excuse != NULL || (w->may_excuse && slot_is_unsorted(st, s))) {
+    if (excuse != NULL || (w->may_excuse && late.is_unsorted)) {
         w->found.has_excused = true;
         return;
     }
     keep_earlier(&w->found.oldest_at, due_at);
-    if (due_at <= w->late_until && due_at >= w->found.newest_late_at) {
-        w->found.newest_late_at = due_at;
-        w->found.cause =
-            cause != NULL && !health_is_downtime_cause(w->engine, cause) ? cause->image.key : 0;
-        w->found.is_postponed = cause == NULL && slot_is_postponed(st, s);
-    }
+    keep_newer(&w->found.newest, late);
 }
 
 /* False if it has reached its limit. A new message has not been tried. */
@@ -141,5 +152,7 @@ void late_retries_review(const struct engine *e, struct queue *q, int64_t finish
     w.found.has_excused &= !is_outage && (is_complete || w.excused_messages == q->retrying);
     if (w.found.has_excused)
         state->incidents.failed_at = MAX(state->incidents.failed_at, w.failed_at);
+    else
+        w.found.newest = w.newest;
     state->late_retries = w.found;
 }

@@ -28,8 +28,8 @@ static struct oldest_due newest_late(const struct engine *e, const struct queue 
     const struct late_retries *retries = &q->objective_state.late_retries;
     struct oldest_due due = queue_newest_due(&e->st, q, until - until % 1000);
     if (retries->has_excused) {
-        const bool has_newest = retries->newest_late_at != 0 && retries->newest_late_at <= until;
-        const int64_t at = has_newest ? retries->newest_late_at : retries->oldest_at;
+        const bool has_newest = retries->newest.due_at != 0 && retries->newest.due_at <= until;
+        const int64_t at = has_newest ? retries->newest.due_at : retries->oldest_at;
         due.at[DUE_RETRYING] = at <= until ? at : 0;
     }
     return due;
@@ -42,7 +42,7 @@ static enum due_stage newest_stage(const struct oldest_due *due) {
     return newest;
 }
 
-/* -- running messages -------------------------------------------------------------------------- */
+/* -- single messages --------------------------------------------------------------------------- */
 
 struct running_message {
     uint64_t id; /* 0 if none was found */
@@ -50,6 +50,18 @@ struct running_message {
         is_held; /* its current attempt has taken two thirds of the time for which it has been due */
     struct scope_text worker;
 };
+
+static struct running_message read_running(struct engine *e, const struct slot *s, int64_t now) {
+    const struct engine_state *st = &e->st;
+    struct buf storage = {.max = SIZE_MAX};
+    const struct record_event claim = read_claim(e, slot_extra(st, s)->history, &storage);
+    const int64_t claimed_at = claim.at != 0 ? claim.at : (int64_t)s->updated_at;
+    struct running_message m = {
+        .id = s->id, .is_held = 3 * (now - claimed_at) >= 2 * (now - slot_due_at(st, s))};
+    scope_text_set(&m.worker, claim.worker.n > 0 ? claim.worker : holder_identity(st, s).host_name);
+    buf_release(&storage);
+    return m;
+}
 
 /* The oldest messages come first, so a bounded search finds a late one. */
 static struct running_message find_running(struct engine *e, const struct queue *q, int64_t due_at,
@@ -60,17 +72,32 @@ static struct running_message find_running(struct engine *e, const struct queue 
         i = visits < VISITS_MAX
                 ? set_after(st, q, SET_PROCESSING, 0, slot_arrival(st, slot_at(st, i)))
                 : 0;
-    if (i == 0)
-        return (struct running_message){0};
-    const struct slot *s = slot_at(st, i);
-    struct buf storage = {.max = SIZE_MAX};
-    const struct record_event claim = read_claim(e, slot_extra(st, s)->history, &storage);
-    const int64_t claimed_at = claim.at != 0 ? claim.at : (int64_t)s->updated_at;
-    struct running_message m = {.id = s->id,
-                                .is_held = 3 * (now - claimed_at) >= 2 * (now - due_at)};
-    scope_text_set(&m.worker, claim.worker.n > 0 ? claim.worker : holder_identity(st, s).host_name);
-    buf_release(&storage);
-    return m;
+    return i != 0 ? read_running(e, slot_at(st, i), now) : (struct running_message){0};
+}
+
+/* The first message of the key of a blocked message with this due time. NULL if a person has parked that key. Blocked messages are in
+ * the order of their arrival, so after a delay or a redrive, this may find one that is older, or none. */
+static const struct slot *find_blocker(const struct engine_state *st, const struct queue *q,
+                                       int64_t due_at) {
+    const struct line *line = NULL;
+    for (uint32_t i = q->sets[SET_HELD]; i != 0;) {
+        const struct slot *s = slot_at(st, i);
+        const bool is_due = whole_second(slot_due_at(st, s)) <= whole_second(due_at);
+        line = is_due ? line_of(st, s) : line;
+        i = is_due ? s->right : s->left;
+    }
+    const struct slot *first =
+        line != NULL ? slot_at(st, line_place_at(st, line->first)->slot) : NULL;
+    return first != NULL && !first->held ? first : NULL;
+}
+
+/* The key of the cause with which it is being retried or has died, or 0. */
+static uint64_t cause_of(const struct engine_state *st, const struct slot *s) {
+    const struct retry_cause *retries = slot_retry_cause(st, s);
+    const struct letter *l = slot_letter(st, s);
+    if (retries != NULL)
+        return retries->image.key;
+    return l != NULL && l->group != 0 && !s->is_resent ? group_at(st, l->group)->image.key : 0;
 }
 
 /* -- dropped messages -------------------------------------------------------------------------- */
@@ -116,7 +143,7 @@ static bool lacks_workers(const struct engine *e, const struct queue *q, int64_t
                                  now - MAX(q->claimed_at, e->first_tick_at) >= HEALTH_STALL_MS);
 }
 
-void lateness_add_facts(struct engine *e, const struct queue *q, struct incident_facts *f) {
+void lateness_add_facts(const struct engine *e, const struct queue *q, struct incident_facts *f) {
     f->drops = queue_drop_facts(q, f->objectives.finish_ms);
     f->lacks_workers = lacks_workers(e, q, f->now);
     f->late_without_success = q->objective_state.late_retries.without_success;
@@ -127,17 +154,66 @@ void lateness_add_facts(struct engine *e, const struct queue *q, struct incident
     if (f->oldest_due_at == 0 || f->oldest_due_at > until)
         return;
     const struct oldest_due newest = newest_late(e, q, until);
-    const enum due_stage stage = newest_stage(&newest);
-    f->newest_late_at = MAX(f->oldest_due_at, whole_second(newest.at[stage]));
-    f->is_newest_late_running =
-        stage == DUE_RUNNING ||
-        (stage == DUE_RETRYING && find_running(e, q, newest.at[stage], f->now).is_held);
-    const uint64_t cause = stage == DUE_RETRYING ? q->objective_state.late_retries.cause : 0;
-    if (cause != 0)
-        f->newest_late_error = error_id_of(cause, engine_cause_title(e, cause));
+    f->newest_late_at = MAX(f->oldest_due_at, whole_second(newest.at[newest_stage(&newest)]));
 }
 
 /* -- the reason -------------------------------------------------------------------------------- */
+
+struct error_id lateness_error_of(const struct engine *e, uint64_t cause) {
+    const struct span title = engine_cause_title(e, cause);
+    return title.n > 0 ? error_id_of(cause, title) : ERROR_MIXED;
+}
+
+/* Sets the reason why a message with this stage and due time is late. For a running or blocked one, it also sets the message that is
+ * to blame, and for a blocked one the cause. */
+static void find_reason(struct engine *e, const struct queue *q, int64_t now, enum due_stage stage,
+                        int64_t due_at, struct incident_view *v) {
+    const struct engine_state *st = &e->st;
+    const struct slot *blocker = stage == DUE_BLOCKED ? find_blocker(st, q, due_at) : NULL;
+    const uint64_t cause = blocker != NULL ? cause_of(st, blocker) : 0;
+    struct running_message running = {0};
+    if (blocker == NULL)
+        running = find_running(e, q, due_at, now);
+    else if (cause == 0 && blocker->state == STATE_PROCESSING)
+        running = read_running(e, blocker, now);
+    const bool has_only_waited =
+        running.id != 0 ? stage != DUE_RETRYING
+                        : blocker != NULL && cause == 0 && slot_set(blocker) == SET_READY;
+    struct health_facts f = {.now = now,
+                             .objectives = objective_facts_of(e, q, now),
+                             .paused_at = q->paused_at,
+                             .ready = q->ready};
+    health_add_backlog(e, q, &f);
+    v->late_reason = health_late_reason(&f, running.is_held   ? DUE_RUNNING
+                                            : has_only_waited ? DUE_READY
+                                                              : stage);
+    if (v->late_reason == LATE_RUNNING) {
+        v->message_id = running.id;
+        v->worker = running.worker;
+    } else if (v->late_reason == LATE_BLOCKED && blocker != NULL) {
+        v->message_id = blocker->id;
+        v->cause = cause;
+    }
+}
+
+struct late_subject lateness_newest_subject(struct engine *e, const struct queue *q, int64_t now) {
+    const struct late_retries *retries = &q->objective_state.late_retries;
+    const struct oldest_due newest = newest_late(e, q, now - queue_objectives(e, q).finish_ms);
+    const enum due_stage stage = newest_stage(&newest);
+    struct incident_view v = {0};
+    find_reason(e, q, now, stage, newest.at[stage], &v);
+    const enum late_reason reason = v.late_reason;
+    if (reason == LATE_PAUSED)
+        return (struct late_subject){.reason = LATE_NO_WORKER};
+    if (reason == LATE_RETRYING && retries->newest.is_unsorted)
+        return (struct late_subject){reason, ERROR_UNKNOWN};
+    const uint64_t cause = reason == LATE_FAILING    ? health_retried_cause(e, q)
+                           : reason == LATE_RETRYING ? retries->newest.cause
+                                                     : v.cause;
+    return (struct late_subject){reason == LATE_FAILING || reason == LATE_LIMITED ? LATE_BACKLOG
+                                                                                  : reason,
+                                 lateness_error_of(e, cause)};
+}
 
 /* Behind the messages of an earlier incident, the incident's newest stand in for its oldest. */
 static struct oldest_due due_times_of(const struct engine *e, const struct queue *q,
@@ -165,43 +241,39 @@ static uint64_t retried_cause(const struct engine *e, const struct queue *q,
     const struct retry_cause *own = retry_cause_by_key(&e->st, incident->first_error.cause);
     if (own != NULL && own->count > 0)
         return own->image.key;
-    return retries->cause != 0 || retries->is_postponed ? retries->cause
-                                                        : health_retried_cause(e, q);
+    return retries->newest.cause != 0 ? retries->newest.cause : health_retried_cause(e, q);
 }
 
-uint64_t lateness_explain(struct engine *e, const struct queue *q, int64_t now,
-                          struct incident_view *v) {
+static bool is_about_retries(enum late_reason reason) {
+    return reason == LATE_RETRYING || reason == LATE_POSTPONED;
+}
+
+void lateness_explain(struct engine *e, const struct queue *q, int64_t now,
+                      struct incident_view *v) {
     const struct harm *harm = &v->incident->harm;
     if (v->incident->is_active)
         v->drops = queue_drop_facts(q, v->declared.finish_ms);
     if (v->drops.since != 0)
         v->late_reason = drops_late_reason(&v->drops, q->paused_at != 0);
     if (incident_has_only_drops(v->incident))
-        return 0;
+        return;
     const struct oldest_due due = due_times_of(e, q, harm);
     const int64_t age_ms = oldest_due_age_ms(&due, now);
     if (age_ms == 0 ||
         whole_second(now - age_ms) > MAX(harm->last_at, now - v->declared.finish_ms / 2))
-        return 0;
-    struct health_facts f = {.now = now,
-                             .objectives = objective_facts_of(e, q, now),
-                             .paused_at = q->paused_at,
-                             .ready = q->ready};
-    health_add_backlog(e, q, &f);
-    const struct running_message running = find_running(e, q, now - age_ms, now);
-    enum due_stage stage = running.is_held ? DUE_RUNNING : oldest_due_stage(&due, now);
-    if (stage == DUE_RUNNING && running.id != 0 && !running.is_held)
-        stage = DUE_READY; /* it is late because it waited for a worker */
+        return;
     v->age_ms = age_ms;
-    v->late_reason = health_late_reason(&f, stage);
     v->is_push = q->effective.is_push;
+    find_reason(e, q, now, oldest_due_stage(&due, now), now - age_ms, v);
+    /* One stage has both, and the newest late message may belong to another incident. */
+    if (is_about_retries(v->late_reason) && is_about_retries(v->incident->reason))
+        v->late_reason = v->incident->reason;
+    if (v->late_reason == LATE_POSTPONED)
+        v->message_id = q->objective_state.late_retries.postponed_id;
     if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
         v->cause = retried_cause(e, q, v->incident);
-    if (v->late_reason != LATE_PAUSED && v->cause == 0 && began_in_downtime(e, v, now))
+    if (v->late_reason != LATE_PAUSED && v->cause == 0 && began_in_downtime(e, v, now)) {
         v->late_reason = LATE_DOWNTIME;
-    if (v->late_reason == LATE_RUNNING) {
-        v->message_id = running.id;
-        v->worker = running.worker;
+        v->message_id = 0;
     }
-    return stage == DUE_RETRYING ? retried_cause(e, q, v->incident) : v->cause;
 }

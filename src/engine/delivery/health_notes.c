@@ -306,8 +306,8 @@ void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
         return;
     struct final_failure f = {.failures = failures, .death = death_in(e, q, cause, now)};
     if (s != NULL) {
-        f.death.due_at = slot_due_at(&e->st, s);
-        note_late_death(q, f.death.due_at, slot_extra(&e->st, s)->first_failed_at, now);
+        f.death.first_failed_at = slot_extra(&e->st, s)->first_failed_at;
+        note_late_death(q, slot_due_at(&e->st, s), f.death.first_failed_at, now);
     }
     note_final(e, q, now, f);
 }

@@ -86,7 +86,7 @@ struct objective_facts objective_facts_of(const struct engine *e, const struct q
         struct oldest_due oldest = queue_oldest_due(&e->st, q);
         if (retries->has_excused && oldest.at[DUE_RETRYING] != 0)
             oldest.at[DUE_RETRYING] = retries->oldest_unmuted_at;
-        f.is_postponed = retries->is_postponed;
+        f.is_postponed = retries->newest.is_postponed;
         f.age_ms = oldest_due_age_ms(&oldest, now);
         f.stage = oldest_due_stage(&oldest, now);
         f.late_since =

@@ -29,17 +29,25 @@ struct hold {
     int64_t last_at;
 };
 
+/* A late message of the stage DUE_RETRYING. Zeros if there is none. */
+struct late_retry {
+    int64_t due_at;
+    uint64_t cause; /* the key, or 0 */
+    bool is_postponed;
+    bool
+        is_unsorted; /* its cause is unknown for a moment, after a start or a change of the rules */
+};
+
 /* The messages of the stage DUE_RETRYING, by what is known about their causes (admin/late_retries.h). Zeros unless one of them is halfway
  * to being late. */
 struct late_retries {
     int64_t checked_at;
     /* Some have a muted or acknowledged cause, and open no incident. The due times then replace those of the stage; 0 = none. */
     bool has_excused;
-    int64_t oldest_unmuted_at, oldest_at, newest_late_at;
+    int64_t oldest_unmuted_at, oldest_at;
     uint64_t without_success; /* late ones whose first failure no success has followed */
-    /* Of the newest late one that is not excused: */
-    uint64_t cause; /* the key, or 0 */
-    bool is_postponed;
+    struct late_retry newest; /* of those that are not excused */
+    uint64_t postponed_id;    /* the first late message that is postponed, or 0 */
 };
 
 /* Zeros while the queue meets its objectives with no excess. Higher layers count in it between the records. */

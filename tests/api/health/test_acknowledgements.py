@@ -122,7 +122,7 @@ def test_it_outlasts_a_consumer_of_the_dead_letters(start):
     for _ in range(3):
         letters.settle([{"id": letter["id"], **SUCCEED} for letter in letters.claim_many(100)])
         site.restart()
-        site.process([DIE] * 9)
+        site.process([DIE] * 9 + [SUCCEED])
         site.wait(10 * MINUTE)
     assert site.client.group(site.key())["state"] == "acknowledged" and site.at_pagerduty() == []
 

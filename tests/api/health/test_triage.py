@@ -452,24 +452,6 @@ def test_the_death_of_a_late_message_joins_its_page(start):
     assert site.at_pagerduty() == [True, True]
 
 
-def test_the_deaths_of_late_messages_are_no_surge(start):
-    site = Triage(start, **SLOW_RETRIES)
-    site.fail(300)
-    site.poll(HOUR + MINUTE)
-    site.post("hurry", {"filter": "error:KeyError"})
-    site.wait(2)
-    held = site.claim(300)
-    for message in held[:15]:
-        site.settle([message], [DIE])
-    site.settle(held[15:], [FAIL] * 285)
-    site.poll(2 * HOUR)
-    site.post("hurry", {"filter": "error:KeyError"})
-    site.wait(2)
-    site.settle(site.claim(285), [DIE] * 285)
-    site.wait(2 * MINUTE)
-    assert site.at_pagerduty() == [True]
-
-
 @pytest.mark.parametrize("others, stays_open", [(30, True), (10, False)])
 def test_each_large_cause_of_a_burst_keeps_the_page_open(start, others, stays_open):
     site = Triage(start)
@@ -482,20 +464,15 @@ def test_each_large_cause_of_a_burst_keeps_the_page_open(start, others, stays_op
     assert site.at_pagerduty() == [stays_open]
 
 
-@pytest.mark.parametrize("late, pages", [(2, 1), (3, 2)])
-@pytest.mark.parametrize("gap", [0, 10 * MINUTE])
-def test_a_quiet_page_takes_late_messages_until_they_are_an_outage(start, late, pages, gap):
+def test_one_late_message_pages_again_after_a_quiet_day(start):
     site = Triage(start, **SLOW_RETRIES)
     site.exhaust()
     site.poll(2 * HOUR)
     site.succeed()
     site.poll(3 * DAY)
-    for _ in range(late):
-        site.fail()
-        site.wait(gap)
-    for _ in range(8):
-        site.poll(10 * MINUTE)
-    assert site.at_pagerduty() == [True] * pages
+    site.fail()
+    site.poll(HOUR)
+    assert site.at_pagerduty() == [True, True]
 
 
 def test_a_muted_cause_pages_only_for_an_outage_where_no_death_is_tolerated(start):
