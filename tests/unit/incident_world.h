@@ -181,6 +181,13 @@ static void die(struct world *w, char error) {
         w->letters[w->letter_count++] = (struct stored_letter){error, w->facts.now, HERE};
 }
 
+static void trickle(struct world *w, long minutes, char error) {
+    for (; minutes > 0; minutes--, w->facts.now += MINUTE) {
+        die(w, error);
+        succeed(w, 1);
+    }
+}
+
 /* Applies a step to the oldest letter with this error. */
 static void change_letter(struct world *w, char step, char error) {
     struct stored_letter *l = w->letters;
@@ -260,10 +267,7 @@ static void take_step(struct world *w, long count, char step, char name) {
             die(w, name);
         break;
     case 'p': /* minutes pass with a death and a success in each */
-        for (; count > 0; count--, f->now += MINUTE) {
-            die(w, name);
-            succeed(w, 1);
-        }
+        trickle(w, count, name);
         break;
     case 'R': /* so many messages await a retry; each death is one of them */
         f->deaths.retrying = (uint64_t)count;
