@@ -3,12 +3,11 @@ import pytest
 
 from lib.client import at
 from lib.on_call import HOUR, MINUTE, SUCCEED
-from lib.worked_examples import Traffic, table
+from lib.worked_examples import TIMEOUT, Traffic, table
 
 pytestmark = pytest.mark.heavy
 
 OUTAGE_SECONDS = 10 * MINUTE
-TIMEOUT = {"action": "fail", "error_class": "Timeout", "error": "no reply"}
 # The row's heading, and then the job's failure, its options and the queue's policy.
 JOBS = {
     "Fails with a timeout, another error or none": (TIMEOUT, {}, {}),

@@ -13,7 +13,6 @@ from lib.jobs import Jobs, bury, finish
 from lib.observe import eventually
 from lib.on_call import DIE, FAIL, MINUTE, SUCCEED, OnCall
 from lib.server import run
-from lib.storage import server_env
 from lib.worked_examples import Traffic, prose, table
 
 pytestmark = pytest.mark.heavy
@@ -53,8 +52,8 @@ def test_outage_of_one_kind_of_job(start, has_keys, share, dead):
 @pytest.mark.parametrize(("limit", "others_succeed", "runs", "seconds"), [
     ({"max_retries": 3}, True, 3, 6),
     ({"max_retries": 3}, False, 3 + EXTRA_RUNS, 3606),
-    ({"max_retries": 1}, True, 2, 2),
-    ({"max_retries": 1}, False, 1 + EXTRA_RUNS, 3600),
+    ({"max_retries": 1}, True, 1, 0),
+    ({"max_retries": 1}, False, 1, 0),
     ({"max_deliveries": 3}, False, 3, 6),
     ({"max_deliveries": 1}, False, 1, 0),
 ])
@@ -67,7 +66,7 @@ def test_runs_of_a_bad_message(start, limit, others_succeed, runs, seconds):
             traffic.send()
         traffic.step(["bad"])
     assert (len(traffic.failed_at), traffic.failed_at[-1] - MINUTE, traffic.counts()["dead"]) == (runs, seconds, 1)
-    assert f"up to {EXTRA_RUNS} extra times" in prose(PROTECT)
+    assert f"up to {EXTRA_RUNS} extra times, unless it has its own `max_retries`, or the limit is 1" in prose(PROTECT)
 
 
 def test_backoff(start):
@@ -83,11 +82,12 @@ def test_backoff(start):
 
 @pytest.mark.parametrize(("ttl", "text"), [(600, "600 seconds left, suspension ends after {},"), (60, "with 60, after {}.")])
 def test_time_to_live_ends_a_suspension(start, ttl, text):
-    traffic = Traffic(start, protect=True, max_retries=1)
+    traffic = Traffic(start, protect=True, max_retries=2)
     traffic.send(payload="bad", ttl_seconds=ttl)
     for _ in range(ttl):
         traffic.step(["bad"])
-    assert text.format(traffic.failed_at[-1]) in prose(DELIVERY)
+    # The last two failures are the attempts, which follow the suspension.
+    assert text.format(traffic.failed_at[-2]) in prose(DELIVERY)
 
 
 def test_only_the_poison_message_dies(start):
@@ -119,19 +119,36 @@ def test_time_to_finish(start):
     assert "from 12:00 and 12:04 stall the queue at 12:10" in prose(ALERTS)
 
 
-@pytest.mark.parametrize(("kind", "sentence"), [
-    ("objective", "the page after minute {alert}, and the recovery after minute {recovery}"),
-    ("unhealthy", "The chat hears of the recovery after minute {recovery}"),
-])
-def test_share_of_dead_letters(start, kind, sentence):
-    queue, pages = OnCall(start, objectives={"dead_share": 0.02}, alerts=[{**on_call.ALERTS[0], "kind": kind}]), []
-    for _, finished, died, _, excess, state in table(ALERTS, "Minute"):
-        queue.process([DIE] * int(died) + [SUCCEED] * (int(finished) - int(died)))
-        assert (queue.wait(MINUTE), queue.figures()["excess"]) == (state, int(excess))
-        pages.append(len(queue.pages()))
-    queue.wait(MINUTE)
-    pages.append(len(queue.pages()))
-    assert sentence.format(alert=pages.index(1) + 1, recovery=pages.index(2) + 1) in prose(ALERTS)
+def share_example(start, is_resolved):
+    """Returns the state and the excess after each minute, and the minutes of the alerts to the pager and to the chat."""
+    pager = {**on_call.ALERTS[0], "kind": "objective"}
+    chat = {"kind": "unhealthy", "format": "slack", "url": pager["url"]}
+    queue = OnCall(start, objectives={"dead_share": 0.02}, alerts=[pager, chat])
+    figures, minutes = [], {"objective": [], "unhealthy": []}
+    traffic = [(int(finished), int(died)) for _, finished, died, *_ in table(ALERTS, "Minute")]
+    for minute, (finished, died) in enumerate(traffic + traffic[-1:] * 3, 1):
+        queue.process([DIE] * died + [SUCCEED] * (finished - died))
+        figures.append([queue.wait(MINUTE), queue.figures()["excess"]])
+        kinds = [alert["headers"]["kind"] for alert in queue.client.get("/queues/nixie.alerts/messages").json.get("messages", [])]
+        for kind, earlier in minutes.items():
+            earlier += [minute] * (kinds.count(kind) - len(earlier))
+        if minute == 3 and is_resolved:
+            [cause] = queue.queue.groups()
+            queue.client.change_group(cause["key"], state="resolved")
+    return figures[:len(traffic)], minutes["objective"], minutes["unhealthy"]
+
+
+def test_share_of_dead_letters(start):
+    figures, (page, recovery), (_, chat_recovery) = share_example(start, is_resolved=True)
+    assert figures == [[state, int(excess)] for *_, excess, state in table(ALERTS, "Minute")]
+    assert (f"the page after minute {page}, and the recovery after minute {recovery}. "
+            f"The chat hears of the recovery after minute {chat_recovery}") in prose(ALERTS)
+
+
+def test_unattended_letters_keep_the_page_for_a_share_open(start):
+    figures, pager, chat = share_example(start, is_resolved=False)
+    assert (len(pager), len(chat)) == (1, 1)
+    assert f"neither hears of a recovery, and the queue stays `{figures[-1][0]}`" in prose(ALERTS)
 
 
 @pytest.mark.parametrize("row", table("guides/redrive.md", "Succeeded"))
@@ -191,9 +208,11 @@ def test_rollback_to_a_copy(start, tmp_path):
     finish(queue)
     queue.batch([{"payload": "new"}] * 50)
     finish(queue, "fail", 3, permanent=True)
-    run("export", "welcome", "--to", tmp_path / "letters", env=server_env(server)).check_returncode()
+    letters = queue.counts()["dead"]
+    server.stop()
 
-    restored = start(data=tmp_path / "before", test_clock=False)
-    run("import", tmp_path / "letters", "--yes", env=server_env(restored)).check_returncode()
-    text = "the {pending} are delivered again, and the 50 are gone, except for the {dead} letters"
-    assert text.format(**Client(restored).queue("welcome").counts()) in prose("operations/upgrading.md")
+    run("restore", "--replace", tmp_path / "before", tmp_path / "current").check_returncode()
+    counts = Client(server.start()).queue("welcome").counts()
+    assert (counts["dead"], counts["succeeded"]) == (0, 0)
+    text = f"the {counts['pending']} are delivered again, and the 50 are gone, including the {letters} letters"
+    assert text in prose("operations/upgrading.md")

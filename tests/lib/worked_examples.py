@@ -3,8 +3,11 @@ from collections.abc import Callable, Container
 from typing import Any
 
 from lib import guides
-from lib.on_call import FAIL, SUCCEED, OnCall
+from lib.on_call import SUCCEED, OnCall
 from lib.server import Server
+
+# Not a defect, so `protect` can take it for an outage.
+TIMEOUT = {"action": "fail", "error_class": "Timeout", "error": "no reply"}
 
 
 def prose(page: str) -> str:
@@ -29,9 +32,9 @@ class Traffic(OnCall):
         # Advances the clock, so that the suspended retries are reviewed before the claim.
         self.post("settle", {"items": []})
         while messages := self.claim(100):
-            outcomes = [FAIL if message["payload"] in failing_payloads else SUCCEED for message in messages]
+            outcomes = [TIMEOUT if message["payload"] in failing_payloads else SUCCEED for message in messages]
             self.settle(messages, outcomes)
-            self.failed_at += [self.seconds] * outcomes.count(FAIL)
+            self.failed_at += [self.seconds] * outcomes.count(TIMEOUT)
         self.seconds += 1
 
     def counts(self) -> dict[str, int]:
