@@ -2,32 +2,12 @@
 
 #include "base/number.h"
 #include "base/shell.h"
-#include "model/dialect/text.h"
-#include "model/metadata/envelope.h"
-#include "model/metadata/told.h"
-
-#include <string.h>
-#include <strings.h>
-
-static bool has_parking_name(struct span name) {
-    static const char *const words[] = {"parking", "parked", "dlq",   "dead",
-                                        "poison",  "error",  "failed"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        for (size_t at = 0, n = strlen(words[i]); at + n <= name.n; at++)
-            if (strncasecmp((const char *)name.p + at, words[i], n) == 0)
-                return true;
-    return false;
-}
-
-static bool has_failed(const struct message_view *m) {
-    struct envelope v;
-    return m != NULL && (told_is_failure(m->headers) || text_contains(m->headers, "\"x-death\"") ||
-                         (envelope_unpack(m->envelope, &v) == OK && v.death_count > 0));
-}
+#include "model/metadata/parked.h"
 
 void doctor_check_parked(const struct doctor_parked *p, doctor_found *found, void *ctx) {
     const bool is_declared = p->is_error_queue || p->has_role;
-    if (!is_declared && !has_parking_name(p->queue) && !has_failed(p->oldest))
+    const struct message_view *m = p->oldest != NULL ? p->oldest : &(struct message_view){0};
+    if (!is_declared && !seems_parking_lot(p->queue, m->headers, m->envelope))
         return;
     struct buf fact = {.max = SIZE_MAX}, fix = {.max = SIZE_MAX};
     buf_printf(&fact, "%s not listed as dead letters: %s",

@@ -35,6 +35,10 @@ struct incident_view engine_incident(struct engine *e, int64_t now, struct span 
 /* The time since which its oldest unfinished message has been due, or `now`. */
 int64_t engine_oldest_due_at(const struct engine *e, int64_t now, struct span queue);
 
+/* True if no worker has ever read the queue, and its name or its first message suggests an undeclared parking lot. It may read that
+ * message. */
+bool engine_seems_parking_lot(struct engine *e, struct span queue);
+
 /* For a queue with incidents. */
 struct error_facts engine_error_facts(const struct engine *e, int64_t now, struct span queue,
                                       struct error_id error);

@@ -352,6 +352,11 @@ void incident_describe_next_step(const struct incident_view *v, struct buf *out)
     group_key_write(v->cause, key);
     switch (v->incident->kind) {
     case INCIDENT_LATE:
+        if (v->seems_parking_lot) {
+            buf_add_str(out, "if consumers put failed messages here, declare that with ");
+            add_command("queues", v->queue, " --set error_queue=true --adopt", out);
+            return;
+        }
         add_late_step(v, key, out);
         if (v->has_auto_delete_on_idle && v->late_reason == LATE_NO_WORKER)
             add_deletion_step(v, out);

@@ -23,6 +23,7 @@ struct incident_view {
     struct scope_text worker; /* with LATE_RUNNING */
     struct schedule_fault schedule;
     bool is_push;
+    bool seems_parking_lot;       /* with LATE_NO_WORKER */
     bool has_auto_delete_on_idle; /* the setting of Service Bus */
 };
 

@@ -52,6 +52,7 @@ core_sources += files(
   'dialect/workflow.c',
   'metadata/death_attributes.c',
   'metadata/header_table.c',
+  'metadata/parked.c',
   'metadata/properties.c',
   'metadata/report_keys.c',
   'metadata/told.c',

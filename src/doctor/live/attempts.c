@@ -102,7 +102,9 @@ static void find_bad_health(struct engine *e, int64_t now, struct span queue, do
         (h.state == HEALTH_FAILING && engine_failing_causes(e, now, queue) > 0);
     if (!health_is_bad(&h) || has_own_check)
         return;
-    const char *fix = health_fix(&h);
+    const char *fix = rule_misses_finish_time(h.rule) && engine_seems_parking_lot(e, queue)
+                          ? "if consumers put failed messages here, set error_queue"
+                          : health_fix(&h);
     struct buf fact = {.max = SIZE_MAX};
     buf_printf(&fact, "%s for %" PRId64 " s: ", health_state_name(h.state), (now - h.since) / 1000);
     health_describe_with_error(&h, engine_health_error(e, &h), &fact);

@@ -173,6 +173,7 @@ struct incident_view engine_incident(struct engine *e, int64_t now, struct span 
     else
         add_schedule(e, q, now, &v);
     v.title = engine_cause_title(e, v.cause);
+    v.seems_parking_lot = v.late_reason == LATE_NO_WORKER && engine_seems_parking_lot(e, queue);
     v.has_auto_delete_on_idle = q->effective.expires_only_if_empty &&
                                 q->effective.origins[COMPILED_IDLE_EXPIRY] == POLICY_FROM_QUEUE;
     return v;

@@ -1,6 +1,9 @@
 #include "engine/inspect/parking_lot.h"
 
+#include "engine/health.h"
 #include "engine/inspect/routing/role.h"
+#include "engine/store/read.h"
+#include "model/metadata/parked.h"
 
 static bool job_took_from(const struct job *job, const struct queue *q) {
     const uint64_t *numbers = (const void *)job->sending.taken_from.p;
@@ -72,4 +75,18 @@ void parking_lot_note_copy(const struct queue *q, struct job *job) {
     if (job != NULL && job_took_from(job, q) && q->effective.role == QUEUE_ROLE_UNKNOWN &&
         !queue_is_declared_dlq(q) && !is_proven(q, job))
         job->sending.returned_to = q->number;
+}
+
+bool engine_seems_parking_lot(struct engine *e, struct span queue) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    const uint32_t first = q != NULL ? set_first(&e->st, q, SET_READY) : 0;
+    if (first == 0 || q->effective.role != QUEUE_ROLE_UNKNOWN || queue_is_declared_dlq(q) ||
+        q->claimed_at != 0 || queue_role_of(&e->st, q).has_workers)
+        return false;
+    struct buf storage = {.max = SIZE_MAX};
+    struct record_message m;
+    read_message_but(e, slot_at(&e->st, first), 0, &storage, &m);
+    const bool is_likely = seems_parking_lot(queue, m.headers, m.envelope);
+    buf_release(&storage);
+    return is_likely;
 }

@@ -3,7 +3,7 @@ import pytest
 
 from lib.observe import eventually
 from lib.on_call import DIE, FAIL, HOUR, MINUTE, SUCCEED
-from lib.pager import Pager
+from lib.pager import WEBHOOK, Pager
 from lib.triage import NO_ERROR, Triage
 
 TEN_MINUTES = {"finish_seconds": 600}
@@ -159,3 +159,16 @@ def test_deaths_without_an_error_are_not_blamed_on_one(start):
     site.burst(outcome=NO_ERROR)
     [page] = site.documents()
     assert page["incident"]["next_step"].startswith(f"find out why they died with `nixie group {site.key('')}`, and redrive")
+
+
+@pytest.mark.parametrize("name, headers", [("jobs.parking-lot", {}), ("rejects", {"x-exception-message": "no rate"})])
+def test_a_parking_lot_needs_a_declaration_instead_of_workers(start, name, headers):
+    site = Pager(start)
+    lot = site.client.queue(name)
+    lot.put(objectives=TEN_MINUTES, alerts=[WEBHOOK])
+    lot.enqueue(headers=headers)
+    site.wait(600)
+    [page] = site.documents()
+    assert page["summary"].endswith(f"declare that with `nixie queues {name} --set error_queue=true --adopt`")
+    [fix] = [finding["fix"] for finding in site.client.get("/doctor").json["findings"] if finding["code"] == "D132"]
+    assert "error_queue" in fix
