@@ -35,6 +35,8 @@ struct incident_view engine_incident(struct engine *e, int64_t now, struct span 
 /* The time since which its oldest unfinished message has been due, or `now`. */
 int64_t engine_oldest_due_at(const struct engine *e, int64_t now, struct span queue);
 
+/* The end of a cause's acknowledgement, which may have passed; or 0. */
+int64_t engine_acknowledged_until(const struct engine *e, uint64_t key);
 /* True if no worker has ever read the queue, and its name or its first message suggests an undeclared parking lot. It may read that
  * message. */
 bool engine_seems_parking_lot(struct engine *e, struct span queue);

@@ -212,6 +212,10 @@ static bool judge_last_deaths(struct health_evidence *ev, int64_t now, struct ou
     return true;
 }
 
+static uint32_t attempts_of(const struct health_failure *f) {
+    return f->is_free ? 0 : f->number - f->excused;
+}
+
 /* -- the streak -------------------------------------------------------------------------------- */
 
 static void extend_streak(struct health_evidence *ev, struct health_moment at,
@@ -231,7 +235,7 @@ static void extend_streak(struct health_evidence *ev, struct health_moment at,
     if (f->number == 1) {
         s->messages++;
         s->last_new_at = at.now;
-    } else if (f->number >= HEALTH_SEVERAL && !f->is_free) {
+    } else if (attempts_of(f) >= HEALTH_SEVERAL) {
         s->stuck_id = f->id;
     }
 }
@@ -382,7 +386,7 @@ static void add_total_failure(struct health_suspect *s, int64_t now) {
 }
 
 static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t id, struct span name,
-                  int64_t now) {
+                  uint64_t message, int64_t now) {
     if (id == 0)
         return;
     struct health_suspect *s = find_suspect(ev, kind, id, now);
@@ -401,6 +405,7 @@ static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t i
     }
     s->recent.failures++;
     s->failed_at = now;
+    s->failed_id = message;
     if (stays_suspect ||
         (stands_out(s, now) && (signal_is_on(&s->signal, now) || is_beyond_chance(&s->recent) ||
                                 is_beyond_chance(&s->total)))) {
@@ -416,25 +421,39 @@ static void blame(struct health_evidence *ev, enum suspect_kind kind, uint32_t i
 }
 
 /* Only first failures count, because the retries of a bad message say nothing about its workers. */
-static void note_worker(struct health_evidence *ev, int64_t now, const struct worker_identity *w) {
+static void note_worker(struct health_evidence *ev, int64_t now, const struct health_failure *f) {
+    const struct worker_identity *w = &f->worker;
     for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++) {
         s->recent.all_failures++;
         s->total.all_failures++;
     }
-    blame(ev, SUSPECT_HOST, w->host, w->host_name, now);
-    blame(ev, SUSPECT_VERSION, version_id(w->version), w->version, now);
+    blame(ev, SUSPECT_HOST, w->host, w->host_name, f->id, now);
+    blame(ev, SUSPECT_VERSION, version_id(w->version), w->version, f->id, now);
 }
 
 /* The protection excuses the failures of the worker that it slows, which tells its host. */
 static void note_slowed_worker(struct health_evidence *ev, int64_t now,
                                const struct health_failure *f) {
     struct health_suspect *slowed = &ev->suspects[HEALTH_SUSPECTS];
+    slowed->failed_id = f->is_of_slowed_worker ? f->id : 0;
     if (slowed->kind != SUSPECT_WORKER || !suspect_is_on(slowed, now) || f->worker.host == 0 ||
         (slowed->is_unproven ? slowed->id != f->worker.host : !f->is_free))
         return;
     slowed->id = f->worker.host;
     confirm(&slowed->signal, true, now, now);
     hold_suspect(ev, slowed, now);
+}
+
+/* A majority vote, because a suspect also has the queue's ordinary failures. */
+void evidence_note_cause(struct health_evidence *ev, uint64_t id, uint64_t cause) {
+    for (size_t i = 0; ev->suspects != NULL && i <= HEALTH_SUSPECTS; i++) {
+        struct health_suspect *s = &ev->suspects[i];
+        if (s->failed_id != id)
+            continue;
+        s->cause = s->cause_lead == 0 ? cause : s->cause;
+        s->cause_lead =
+            s->cause == cause ? MIN(s->cause_lead + 1, HEALTH_SEVERAL) : s->cause_lead - 1;
+    }
 }
 
 void evidence_note_slowdown(struct health_evidence *ev, int64_t now, const struct slowdown *s) {
@@ -500,9 +519,9 @@ static void judge_repeats(struct health_evidence *ev, struct health_moment at, b
 static void note_repeat(struct health_evidence *ev, struct health_moment at,
                         const struct health_failure *f) {
     judge_repeats(ev, at, f->number == 2);
-    if (f->is_ordered && f->number >= HEALTH_SEVERAL && !f->is_free)
+    if (f->is_ordered && attempts_of(f) >= HEALTH_SEVERAL)
         ev->blocker_id = f->id;
-    if (f->is_crash ? f->number < HEALTH_SEVERAL : f->number < LOOP_FAILURES || f->is_free)
+    if (f->is_crash ? f->number < HEALTH_SEVERAL : attempts_of(f) < LOOP_FAILURES)
         return;
     confirm(&ev->loop.signal, false, at.now, at.now);
     if (!f->has_backlog || f->is_crash)
@@ -533,6 +552,8 @@ void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
     note_slowed_worker(ev, at.now, f);
     ev->failed_at = at.now;
     if (f->number > 1) {
+        for (struct health_suspect *s = ev->suspects; s < ev->suspects + HEALTH_SUSPECTS; s++)
+            s->failed_id = s->failed_id != f->id ? s->failed_id : 0;
         note_repeat(ev, at, f);
         return;
     }
@@ -541,7 +562,7 @@ void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
         *s = (struct failure_surge){.since = at.now};
     s->failed++;
     s->has_counted = surge_counts(s, at.now);
-    note_worker(ev, at.now, &f->worker);
+    note_worker(ev, at.now, f);
 }
 
 void evidence_note_death(struct health_evidence *ev, struct health_moment at, uint32_t failures) {

@@ -83,6 +83,9 @@ struct health_suspect {
     struct suspect_counts recent; /* halved every minute */
     struct suspect_counts total;  /* since it last failed about as often as the others */
     struct scope_text name;
+    uint64_t failed_id,
+        cause; /* the message that it has last failed, and the key of most of its failures; or 0 */
+    uint32_t cause_lead; /* over the other causes */
     /* It was reported, and has had no success since. Its failures may then be too rare to keep the signal on. */
     bool is_unproven;
     int64_t asked_at;          /* for work */
@@ -144,8 +147,10 @@ struct worker_identity {
 
 struct health_failure {
     uint64_t id;
-    uint32_t number; /* among the message's failures, from 1 */
-    bool is_free;    /* it has used no attempt */
+    uint32_t number;  /* among the message's failures, from 1 */
+    uint32_t excused; /* the earlier ones that have used no attempt */
+    bool is_free;     /* it has used no attempt */
+    bool is_of_slowed_worker;
     bool is_crash, is_ordered;
     bool has_backlog; /* other messages are ready */
     struct worker_identity worker;
@@ -170,6 +175,8 @@ void evidence_note_other_successes(struct health_evidence *ev, struct health_mom
                                    uint64_t count, uint32_t recent);
 void evidence_note_failure(struct health_evidence *ev, struct health_moment at,
                            const struct health_failure *f);
+/* The cause of the message's last failure, for which evidence_note_failure has been called. */
+void evidence_note_cause(struct health_evidence *ev, uint64_t id, uint64_t cause);
 /* `failures` includes the last one, for which evidence_note_failure is called as well. */
 void evidence_note_death(struct health_evidence *ev, struct health_moment at, uint32_t failures);
 /* Call after a failure. */

@@ -135,6 +135,7 @@ static struct health judge_evidence(const struct health_facts *f) {
     h.has_suspect = true;
     h.suspect_kind = suspect->kind;
     h.suspect = suspect->name;
+    h.suspect_cause = suspect->kind != SUSPECT_KEY ? suspect->cause : 0;
     return h;
 }
 
@@ -155,6 +156,15 @@ static struct health judge_failures(const struct health_facts *f) {
     h.messages = f->objectives.excess.total.died;
     h.message_id = 0;
     return h;
+}
+
+/* A burst is none, because the bad rows of a batch fail last. */
+static int64_t outage_since(const struct health_facts *f, enum health_rule rule) {
+    const struct failure_streak *s = &f->evidence->streak;
+    if (rule == HEALTH_RULE_NO_SUCCESS && s->messages > HEALTH_MANY &&
+        s->last_at - s->since >= HEALTH_WINDOW_MS)
+        return s->since;
+    return rule == HEALTH_RULE_BREAKER ? f->breaker_since : 0;
 }
 
 static bool has_late_retries(const struct health_facts *f) {
@@ -296,6 +306,7 @@ struct health health_judge(const struct health_facts *f) {
     h.succeeded_at = f->evidence->succeeded_at;
     h.failure_rule = failures.rule;
     h.failing_since = failures.since;
+    h.outage_since = outage_since(f, failures.rule);
     if (failures.rule == HEALTH_RULE_NONE && has_late_retries(f)) {
         h.failure_rule = HEALTH_RULE_LATE;
         h.failing_since = stall.since;

@@ -118,6 +118,8 @@ struct health {
     /* The rule about failures that applies, even if a pause or a stall takes precedence. */
     enum health_rule failure_rule;
     int64_t failing_since;
+    int64_t
+        outage_since; /* its breaker is open, or many messages in a row have failed for HEALTH_WINDOW_MS; or 0 */
     enum health_rule stall_rule; /* the same for stalls, even if failures take precedence */
     bool is_unattended;          /* it is stalled, and has had no worker for HEALTH_STALL_MS */
     uint64_t waiting;            /* ready messages */
@@ -135,7 +137,8 @@ struct health {
     bool has_suspect;
     enum suspect_kind suspect_kind;
     struct scope_text suspect;
-    uint64_t cause; /* the key of the leading one, which the engine adds; or 0 */
+    uint64_t suspect_cause; /* the key of its own, or 0 */
+    uint64_t cause;         /* the key of the leading one, which the engine adds; or 0 */
 };
 
 /* False if no rule about failures can apply, so that the facts about causes are not needed. */

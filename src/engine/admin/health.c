@@ -168,6 +168,11 @@ void engine_cause_alert_title(struct engine *e, uint64_t key, struct span title,
     buf_release(&path);
 }
 
+int64_t engine_acknowledged_until(const struct engine *e, uint64_t key) {
+    const struct group *g = cause_primary(&e->st, key);
+    return g != NULL ? cause_acknowledged_until(&e->st, g) : 0;
+}
+
 struct span engine_health_error(const struct engine *e, const struct health *h) {
     return engine_cause_title(e, h->cause);
 }

@@ -90,6 +90,8 @@ static const struct stored_field SUSPECT_FIELDS[] = {
     FIELD(health_suspect, total.all_failures),
     FIELD(health_suspect, total.all_deliveries),
     FIELD(health_suspect, is_unproven),
+    FIELD(health_suspect, cause),
+    FIELD(health_suspect, cause_lead),
     {0},
 };
 

@@ -241,9 +241,9 @@ static enum failure_kind failure_kind_of(const struct attempt_facts *f, const st
     if (f->attempt.is_worker_lost)
         return FAILURE_CRASH;
     if (outcome_is_return(f->outcome))
-        return FAILURE_COUNTED;
+        return FAILURE_RETURN;
     if (d->excuse != EXCUSE_NONE)
-        return FAILURE_FREE;
+        return d->excuse == EXCUSE_WORKER ? FAILURE_OF_WORKER : FAILURE_FREE;
     return d->reason == REASON_REJECTED ? FAILURE_REJECTION : FAILURE_COUNTED;
 }
 

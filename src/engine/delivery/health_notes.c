@@ -114,11 +114,14 @@ static void note_failure(struct engine *e, const struct slot *s, int64_t now,
     struct guard *g = guard_of(q);
     struct health_failure f = {.id = s->id,
                                .number = failure_number(e, s),
-                               .is_free = kind == FAILURE_FREE,
+                               .is_free = kind == FAILURE_FREE || kind == FAILURE_OF_WORKER,
+                               .is_of_slowed_worker = kind == FAILURE_OF_WORKER,
                                .is_crash = kind == FAILURE_CRASH,
                                .has_backlog = q->ready > 0,
                                .is_ordered = slot_is_ordered(&e->st, s),
                                .worker = holder_identity(&e->st, s)};
+    if (kind == FAILURE_COUNTED)
+        f.excused = f.number - MIN(f.number, slot_extra(&e->st, s)->retry_count + 1U);
     const uint32_t earlier = kind == FAILURE_REJECTION ? failures_of_copy(e, s, payload_max) : 0;
     if (earlier >= f.number) {
         f.number = earlier + 1;
@@ -136,6 +139,12 @@ static void note_failure(struct engine *e, const struct slot *s, int64_t now,
 void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
                          enum failure_kind kind) {
     note_failure(e, s, now, kind, 0);
+}
+
+void health_note_cause(struct engine *e, const struct slot *s, uint64_t cause) {
+    struct guard *g = queue_at(&e->st, s->queue)->guard;
+    if (g != NULL && cause != 0)
+        evidence_note_cause(&g->health, s->id, cause);
 }
 
 void health_note_pushback(struct engine *e, const struct slot *s, int64_t now) {
@@ -186,6 +195,7 @@ static bool note_reported_error(struct engine *e, const struct slot *s, int64_t 
     /* Celery's retry has counted the failure, but without the worker, which matters for a first one. */
     if (!take_one(&g->unacked_retries) || failures == 1)
         health_note_failure(e, s, now, FAILURE_REJECTION);
+    health_note_cause(e, s, error_id.cause);
     acked_failures_note_ack(e, s, now, failures, error_id);
     return true;
 }
@@ -306,6 +316,8 @@ void health_note_death(struct engine *e, struct queue *q, const struct slot *s,
         return;
     struct final_failure f = {.failures = failures, .death = death_in(e, q, cause, now)};
     if (s != NULL) {
+        if (cause != NULL && !cause_lacks_error(&cause->image))
+            evidence_note_cause(&guard_of(q)->health, s->id, cause->image.key);
         f.death.first_failed_at = slot_extra(&e->st, s)->first_failed_at;
         note_late_death(q, slot_due_at(&e->st, s), f.death.first_failed_at, now);
     }

@@ -23,12 +23,16 @@ void health_note_ack(struct engine *e, const struct slot *s, int64_t now, bool i
 
 enum failure_kind {
     FAILURE_COUNTED,
-    FAILURE_FREE, /* it uses no attempt */
+    FAILURE_FREE,      /* it uses no attempt */
+    FAILURE_OF_WORKER, /* the same, because `protect` suspects its worker */
+    FAILURE_RETURN,    /* it counts only as a delivery */
     FAILURE_CRASH,
     FAILURE_REJECTION,
 };
 void health_note_failure(struct engine *e, const struct slot *s, int64_t now,
                          enum failure_kind kind);
+/* The key of the cause of its last failure, or 0. */
+void health_note_cause(struct engine *e, const struct slot *s, uint64_t cause);
 /* A retrying message that the server has found at its start. */
 void health_note_stored(struct engine *e, const struct slot *s, int64_t now);
 /* A throttled call. It is a failure only if the queue has had no success for longer than a rate limit explains. */

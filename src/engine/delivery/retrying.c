@@ -181,6 +181,7 @@ static struct retry_cause *sort(struct engine *e, const struct slot *s,
         group_count_death(&c->image, failure->at, need_version(c, version));
         c->arrivals += slot_retry_cause(&e->st, s) != c;
         remember_id(c, s->id);
+        health_note_cause(e, s, c->image.key);
         c->has_foreign_messages = c->has_foreign_messages || may_be_foreign(e, s);
     }
     if (s->state != STATE_SUCCEEDED)
@@ -255,7 +256,9 @@ void retrying_note_late_error(struct engine *e, const struct slot *s) {
         placeholder != NULL ? placeholder->image.reason : guess_reason(e, s, &failure);
     if (placeholder != NULL)
         window_add(&placeholder->recoveries, failure.at, HEALTH_WINDOW_MS, false);
-    sort(e, s, &failure, reason);
+    const struct retry_cause *c = sort(e, s, &failure, reason);
+    if (c != NULL) /* once more, against the placeholder */
+        health_note_cause(e, s, c->image.key);
 }
 
 static void sort_stored(struct engine *e, const struct slot *s, int64_t now) {

@@ -34,6 +34,7 @@ struct queue_failures {
     int64_t since;
     uint64_t top_cause, top_rank; /* of the leading cause */
     uint64_t top_weight;
+    uint64_t own_cause; /* of the suspect or the message that the verdict names, or 0 */
 };
 
 struct guard {

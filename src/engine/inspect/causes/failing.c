@@ -199,6 +199,18 @@ static void find_top(void *ctx, const struct cause *c) {
     }
 }
 
+static bool blames_one(enum health_rule rule) {
+    return rule == HEALTH_RULE_SUSPECT || rule == HEALTH_RULE_LOOP;
+}
+
+static uint64_t own_cause_of(const struct engine *e, const struct queue *q, const struct health *h,
+                             int64_t now) {
+    const struct slot *s = find_unfinished(e, q, h->message_id);
+    const struct retry_cause *own = s != NULL ? slot_retry_cause(&e->st, s) : NULL;
+    const struct cause c = cause_of(e, q, own != NULL ? own->image.key : h->suspect_cause, now);
+    return (c.retries != NULL || c.owns_letters) && !c.is_muted ? c.key : 0;
+}
+
 static void judge(const struct engine *e, const struct queue *q, int64_t now,
                   struct queue_failures *f) {
     /* The caller's check did not count the letters. */
@@ -218,10 +230,9 @@ static void judge(const struct engine *e, const struct queue *q, int64_t now,
     f->rule = h.failure_rule;
     f->since = h.failing_since;
     each_cause(e, q, now, find_top, f);
-    const struct slot *s = find_unfinished(e, q, h.message_id);
-    const struct retry_cause *own = s != NULL ? slot_retry_cause(&e->st, s) : NULL;
-    if (own != NULL && !retrying_rules(e, own)->is_muted)
-        f->top_cause = own->image.key;
+    f->own_cause = own_cause_of(e, q, &h, now);
+    if (f->own_cause != 0 && blames_one(f->rule))
+        f->top_cause = f->own_cause;
 }
 
 struct queue_failures queue_failures_of(const struct engine *e, const struct queue *q,
@@ -252,7 +263,10 @@ static bool may_have_steady_deaths(const struct queue *q, int64_t now) {
 
 static struct cause_health judge_involvement(const struct cause *c, const struct queue_failures *f,
                                              int64_t now) {
-    if (f->rule == HEALTH_RULE_NONE || !cause_is_significant(c->counts, f->rule, f->top_weight))
+    const bool is_bystander = f->own_cause != 0 && blames_one(f->rule);
+    if (f->rule == HEALTH_RULE_NONE ||
+        (c->key != f->own_cause &&
+         (is_bystander || !cause_is_significant(c->counts, f->rule, f->top_weight))))
         return (struct cause_health){0};
     const int64_t own = c->retries != NULL ? c->retries->active_since : c->group->image.first_seen;
     const int64_t since = MAX(own, f->since);
