@@ -1,5 +1,6 @@
 #include "alerts/alerts.h"
 
+#include "alerts/acknowledgements.h"
 #include "alerts/digest.h"
 #include "alerts/heartbeat.h"
 #include "alerts/kinds.h"
@@ -373,6 +374,7 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
             notifications_send(&n, kind, i);
         if (alert->reports_approvals)
             notifications_send(&n, notification_kind_of(alert->kind, true), i);
+        acknowledgements_announce(&n, i);
     }
     unseen_failures_announce(&n);
     review(&n, -1);

@@ -5,7 +5,6 @@
 #include "base/percent.h"
 #include "diagnosis/fingerprint/title.h"
 #include "engine/distinctions.h"
-#include "engine/schedules.h"
 
 #include <sys/param.h>
 
@@ -63,6 +62,24 @@ bool cause_is_failing(struct engine *e, int64_t now, uint64_t key) {
     return engine_group(e, now, key, &g) == OK && group_is_failing(&g);
 }
 
+/* A page counts only if it has opened by `at`, and the queue has an alert that reports it. */
+static bool was_known(const struct watch *w, struct engine *e, struct error_id error, int64_t at) {
+    if (engine_acknowledged_until(e, error.cause) > at)
+        return true;
+    bool reports_pages = false;
+    for (size_t i = 0; i < w->alerts->count; i++)
+        reports_pages |= alert_reports_recovery(w->alerts->items[i].kind);
+    const struct incident_list list = engine_incidents(e, watch_name(w));
+    for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
+        if (x->opened_at <= at && error_id_equal(incident_error(x), error))
+            return reports_pages;
+    return false;
+}
+
+bool cause_is_known(const struct watch *w, struct engine *e, uint64_t key, int64_t now) {
+    return key != 0 && was_known(w, e, error_id_of(key, engine_cause_title(e, key)), now);
+}
+
 struct error_search {
     uint64_t error;
     int64_t since;
@@ -91,6 +108,7 @@ struct selection {
     const struct watch *watch;
     struct engine *engine;
     int64_t now;
+    struct health health; /* for ALERT_UNHEALTHY */
     const struct causes
         *rivals; /* if set, it selects only causes without letters that outrank these */
     /* By descending rank, and otherwise in the engine's order. */
@@ -106,19 +124,23 @@ static bool has_letters(const struct group_view *g) {
     return g->count + g->open > 0;
 }
 
-static bool has_other_owner(struct engine *e, const struct group_view *g) {
+bool group_has_other_owner(struct engine *e, const struct group_view *g) {
     struct queue_view owner;
     return !span_equal(g->source, g->queue) && engine_queue_brief(e, g->source, &owner) == OK;
 }
 
-static bool is_announced(const struct causes *c, const struct group_view *g) {
+/* Another cause with the title of a page is news, and so is the return of a resolved one. */
+static bool is_announced(const struct selection *s, const struct group_view *g) {
+    const struct causes *c = s->causes;
     int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
     if ((c->kind == ALERT_NEW_GROUP) == (g->regressed_at == 0) && at > 0)
         at = MAX(at, g->announce_at);
     /* Late errors moved all its deaths, or it has only cancelled messages. */
     if ((g->announce_at != 0 || g->reason == REASON_MANUAL) && g->total + g->count == 0)
         return false;
-    return at >= c->since && at < c->until && at > 0;
+    return at >= c->since && at < c->until && at > 0 &&
+           !(c->is_for_chat && c->kind == ALERT_NEW_GROUP &&
+             was_known(s->watch, s->engine, (struct error_id){g->key, UINT64_MAX}, at));
 }
 
 /* The cause's own part among the incidents of the same alert as `incident`, or NULL. The newest, if its error has recurred. */
@@ -155,34 +177,24 @@ static uint64_t rank_of(const struct selection *s, const struct group_view *g) {
     const struct incident_view *objective = s->causes->objective;
     const bool is_reason =
         objective != NULL ? objective->cause == g->key : part != NULL && part->until == 0;
-    const uint64_t news = is_reason ? UINT64_MAX / 2 : 0;
+    const bool is_blamed = g->key == s->health.suspect_cause;
+    const uint64_t news = (is_reason ? UINT64_MAX / 2 : 0) + (is_blamed ? UINT64_MAX / 4 : 0);
     const uint64_t deaths = in_last_minutes(g->minutes);
     if (kind == ALERT_RATE)
         return deaths;
     return news + deaths + in_last_minutes(g->retrying.minutes) + g->retrying.is_failing;
 }
 
-struct cause_search {
-    uint64_t key;
-    bool is_found;
-};
-
-static void match_cause(void *ctx, const struct schedule_fault *fault) {
-    struct cause_search *search = ctx;
-    search->is_found |= fault->cause == search->key;
-}
-
-static bool breaks_schedule(const struct selection *s, const struct group_view *g) {
-    struct cause_search search = {.key = g->key};
-    engine_schedule_faults(s->engine, s->now, watch_name(s->watch), match_cause, &search);
-    return search.is_found;
-}
-
-/* An old letter keeps its cause involved, which explains no later incident. */
-static bool has_stopped(const struct selection *s, const struct group_view *g) {
+/* An old letter keeps its cause involved, which explains no later incident. A known cause explains only an outage. */
+static bool explains_health(const struct selection *s, const struct group_view *g) {
+    if (g->key == s->health.schedules.newest.cause && s->health.rule == HEALTH_RULE_SCHEDULE)
+        return true;
+    if (!group_is_involved(g))
+        return false;
     const int64_t last_at = MAX(g->last_seen, g->retrying.last_failed_at);
-    return g->retrying.count == 0 && s->now - last_at >= HEALTH_WINDOW_MS &&
-           !is_in_incident(&s->watch->state, s->causes->incident, g);
+    return is_in_incident(&s->watch->state, s->causes->incident, g) ||
+           ((g->retrying.count > 0 || s->now - last_at < HEALTH_WINDOW_MS) &&
+            (s->health.outage_since != 0 || !cause_is_known(s->watch, s->engine, g->key, s->now)));
 }
 
 /* A declaration is exact, so the deaths of muted causes count too. */
@@ -212,7 +224,7 @@ static bool is_selected(const struct selection *s, const struct group_view *g) {
     if (s->rivals != NULL)
         return !has_letters(g) && !g->rules->is_muted && rank_of(s, g) > s->rivals->top_rank;
     if (c->kind == ALERT_UNHEALTHY)
-        return (group_is_involved(g) || breaks_schedule(s, g)) && !has_stopped(s, g);
+        return explains_health(s, g);
     if (c->kind == ALERT_OBJECTIVE)
         return is_on_page(s, g);
     if (c->kind == ALERT_FAILING || c->kind == ALERT_WAITING)
@@ -223,8 +235,8 @@ static bool is_selected(const struct selection *s, const struct group_view *g) {
     if (!alert_is_about_causes(c->kind))
         return has_letters(g);
     /* The default covers a dead-letter queue too, but only the letters' owner announces them. */
-    return is_announced(c, g) &&
-           !(watch_inherits(s->watch, c->kind) && has_other_owner(s->engine, g));
+    return is_announced(s, g) &&
+           !(watch_inherits(s->watch, c->kind) && group_has_other_owner(s->engine, g));
 }
 
 static void offer(void *ctx, const struct group_view *g) {
@@ -264,6 +276,8 @@ static void select_causes(struct selection *s, int64_t now) {
         .limit = SIZE_MAX,
     };
     uint64_t ignored;
+    if (kind == ALERT_UNHEALTHY)
+        s->health = engine_health(s->engine, now, query.queue);
     engine_groups(s->engine, now, &query, offer, s, &ignored);
 }
 

@@ -19,7 +19,7 @@ struct causes {
     size_t unresolved; /* of the n */
     uint64_t retrying; /* messages of the n */
     size_t muted;
-    bool quotes_values;
+    bool quotes_values, is_for_chat;
     uint64_t top_rank;
     /* Of the first cause written; valid until the next change: */
     struct engine *engine;
@@ -47,6 +47,10 @@ void alert_add_top_error(const struct causes *c, struct buf *out);
 bool group_is_involved(const struct group_view *g);
 bool group_is_failing(const struct group_view *g);
 bool cause_is_failing(struct engine *e, int64_t now, uint64_t key);
+/* True if the cause is acknowledged, or its error has an open page (src/alerts/README.md#known-causes). */
+bool cause_is_known(const struct watch *w, struct engine *e, uint64_t key, int64_t now);
+/* True if its letters are only stored in the queue of the query. */
+bool group_has_other_owner(struct engine *e, const struct group_view *g);
 /* True if a message with this error is retrying, or has died after `since`. */
 bool error_continues(struct engine *e, int64_t now, struct span queue, uint64_t error,
                      int64_t since);

@@ -104,8 +104,10 @@ static bool open_failing(struct notifier *n, size_t i) {
 }
 
 static bool must_send_failing(struct notifier *n, size_t i, const struct incident *x, bool is_due) {
-    (void)i;
-    return is_due && cause_is_failing(n->all.engine, n->now, x->cause);
+    struct engine *e = n->all.engine;
+    return is_due && cause_is_failing(e, n->now, x->cause) &&
+           !(watch_tells_chat(n->watch, i) && cause_is_known(n->watch, e, x->cause, n->now) &&
+             engine_health(e, n->now, watch_name(n->watch)).outage_since == 0);
 }
 
 static bool write_incident(struct notifier *n, size_t i, const struct incident *x,
@@ -142,8 +144,9 @@ static bool stays_unhealthy(struct notifier *n, size_t i, struct incident *x) {
     if (notifier_queue(n) == NULL)
         return false;
     const bool has_cleared = x->clear_since != 0 && n->now - x->clear_since >= CLEAR_MS;
-    return holds_or_awaits_evidence(n, x, unhealthy_persists(n->watch, x, n->all.engine, n->now)) ||
-           unhealthy_awaits_pages(n->watch, i, x, has_cleared, n->all.engine);
+    return holds_or_awaits_evidence(n, x,
+                                    unhealthy_persists(n->watch, i, x, n->all.engine, n->now)) ||
+           unhealthy_awaits_recovery(n->watch, i, x, has_cleared, n->all.engine, n->now);
 }
 
 /* The queue has recovered when its last subject ends. */

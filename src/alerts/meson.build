@@ -1,4 +1,5 @@
 core_sources += files(
+  'acknowledgements.c',
   'alerts.c',
   'backlog.c',
   'call.c',

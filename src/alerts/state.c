@@ -86,6 +86,8 @@ static void read_incident(const struct json *v, struct alert_state *s) {
     incident->objective_kind =
         (enum incident_kind)MAX(incident_kind_parse(member_text(v, "about")), 0);
     incident->is_recurrence = member_is_true(v, "recurrence");
+    incident->is_one_message = member_is_true(v, "one_message");
+    incident->has_ended = member_is_true(v, "ended");
     incident->is_snoozed = member_is_true(v, "snoozed");
     incident->restored_at = TIME_NEVER;
     incident->errors.hashes[0] = alert_id_get(v, "error");
@@ -180,13 +182,17 @@ static size_t write_cursors(const struct alert_state *s, struct json_writer *w) 
     return count;
 }
 
+static void put_flag(struct json_writer *w, const char *name, bool is_set) {
+    if (is_set)
+        member_put_flag(w, name, true);
+}
+
 static void write_incident(const struct incident *incident, struct json_writer *w) {
     json_begin(w, '{');
     incident_write_common(incident, w);
     member_put_text(w, "kind", span_str(alert_kind_name(incident->kind)));
     member_put_number(w, "since", (uint64_t)incident->since);
-    if (incident->is_approval)
-        member_put_flag(w, "approval", true);
+    put_flag(w, "approval", incident->is_approval);
     if (incident->cause != 0) {
         alert_id_put(w, "cause", incident->cause);
         alert_id_put(w, "error", incident->errors.hashes[0]);
@@ -196,10 +202,10 @@ static void write_incident(const struct incident *incident, struct json_writer *
         alert_id_put(w, "objective", incident->objective_id);
     if (incident->kind == ALERT_OBJECTIVE)
         member_put_text(w, "about", span_str(incident_kind_name(incident->objective_kind)));
-    if (incident->is_snoozed)
-        member_put_flag(w, "snoozed", true);
-    if (incident->is_recurrence)
-        member_put_flag(w, "recurrence", true);
+    put_flag(w, "snoozed", incident->is_snoozed);
+    put_flag(w, "recurrence", incident->is_recurrence);
+    put_flag(w, "one_message", incident->is_one_message);
+    put_flag(w, "ended", incident->has_ended);
     json_end(w, '}');
 }
 

@@ -32,6 +32,9 @@ struct incident {
     bool
         is_recurrence; /* of ALERT_UNHEALTHY: it exists only for that incident, and while that is active */
     bool
+        is_one_message; /* of ALERT_UNHEALTHY: it has only reported that one message keeps failing */
+    bool has_ended;     /* of ALERT_UNHEALTHY: it only awaits the queue's recovery */
+    bool
         is_snoozed; /* of ALERT_OBJECTIVE: a snooze has kept it from being reported while it was open */
     bool has_shared_page; /* of a failing source: others had the same id when it opened */
     uint64_t message_id;  /* of the latest trigger, for a kind with several subjects */
@@ -45,7 +48,7 @@ struct incident {
     int64_t paged_at; /* of ALERT_OBJECTIVE. Not durable: 0 after a restart */
 };
 
-/* An alert has announced the causes that appeared, or regressed, before `since`. */
+/* An alert has announced the causes that appeared or regressed, or the acknowledgements that ended, before `since`. */
 struct alert_cursor {
     uint64_t receiver;
     enum alert_kind kind;

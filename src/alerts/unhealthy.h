@@ -4,12 +4,12 @@
 
 #include "alerts/incidents.h"
 
-/* Opens or joins an incident for each new error, stall or missed objective. The queue's health is bad. */
+/* Opens or joins an incident for each new error, stall or page. The queue's health is bad. */
 void unhealthy_open_incidents(struct watch *w, size_t i, const struct health *health,
                               struct incident_context all, int64_t now);
-bool unhealthy_persists(const struct watch *w, const struct incident *part, struct engine *e,
-                        int64_t now);
-/* For a part that does not persist. True if it is the last of alert i, and must wait with the recovery while a page of the queue is open.
- * Once it `has_cleared`, it no longer stands for its problem. */
-bool unhealthy_awaits_pages(struct watch *w, size_t i, struct incident *part, bool has_cleared,
-                            const struct engine *e);
+bool unhealthy_persists(const struct watch *w, size_t i, const struct incident *part,
+                        struct engine *e, int64_t now);
+/* For a part that does not persist. True if it is the last of alert i, and the queue has not recovered yet. Once it `has_cleared`, it no
+ * longer stands for its problem. */
+bool unhealthy_awaits_recovery(struct watch *w, size_t i, struct incident *part, bool has_cleared,
+                               struct engine *e, int64_t now);

@@ -1,6 +1,7 @@
 #include "alerts/watch.h"
 
 #include "alerts/causes.h"
+#include "alerts/digest.h"
 #include "alerts/source_alerts.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -79,6 +80,11 @@ struct span watch_name(const struct watch *w) {
     return span_of(w->name, w->name_bytes);
 }
 
+bool watch_tells_chat(const struct watch *w, size_t i) {
+    const struct alert *a = &w->alerts->items[i];
+    return alert_is_for_chat(a) || (a->format == ALERT_JSON && watch_inherits(w, a->kind));
+}
+
 /* The stored cursor of alert i, or else one that starts at `since`. */
 static struct alert_cursor cursor_of(const struct alert_state *s, const struct alert_list *list,
                                      size_t i, int64_t since) {
@@ -95,7 +101,7 @@ void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, u
     for (size_t i = 0; i < list->count; i++) {
         int before = alert_list_find(w->alerts, list->items[i].kind, list->receivers[i]);
         told[i] = before >= 0 ? w->told[before] : (struct alert_told){.opened = opened};
-        if (alert_is_about_causes(list->items[i].kind))
+        if (alert_is_about_causes(list->items[i].kind) || list->items[i].kind == ALERT_UNHEALTHY)
             cursors[i] =
                 cursor_of(&w->state, list, i, MAX(since, 1)); /* a test clock starts at 0 */
     }
@@ -429,23 +435,28 @@ static void write_body(const struct watch *w, struct engine *e, size_t i,
     buf_release(&summary);
 }
 
+void watch_write_notice(const char *kind, struct span queue, struct span summary,
+                        struct span desk_url, int64_t now, struct buf *body) {
+    struct json_writer w;
+    json_writer_init(&w, body);
+    json_begin(&w, '{');
+    member_put_text(&w, "kind", span_str(kind));
+    member_put_text(&w, "queue", queue);
+    alert_put_link(&w, desk_url, "queue", queue);
+    alert_put_time(&w, "at", now);
+    member_put_text(&w, "summary", summary);
+    member_put_number(&w, "causes_total", 0);
+    json_name(&w, "causes");
+    json_put_raw(&w, span_str("[]"));
+    json_end(&w, '}');
+}
+
 void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_url, int64_t now,
                       struct buf *body) {
     char summary[LIMIT_QUEUE_NAME + 64];
     snprintf(summary, sizeof summary, "%.*s: test of the alert %s", (int)queue.n,
              (const char *)queue.p, alert_kind_name(kind));
-    struct json_writer w;
-    json_writer_init(&w, body);
-    json_begin(&w, '{');
-    member_put_text(&w, "kind", span_str("test"));
-    member_put_text(&w, "queue", queue);
-    alert_put_link(&w, desk_url, "queue", queue);
-    alert_put_time(&w, "at", now);
-    member_put_text(&w, "summary", span_str(summary));
-    member_put_number(&w, "causes_total", 0);
-    json_name(&w, "causes");
-    json_put_raw(&w, span_str("[]"));
-    json_end(&w, '}');
+    watch_write_notice("test", queue, span_str(summary), desk_url, now, body);
 }
 
 static void move_cursor(struct watch *w, size_t i, int64_t now) {
@@ -467,6 +478,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
     struct causes c;
     alert_causes_init(&c, a->kind, w->state.cursors[i].since, now);
     c.quotes_values = a->quotes_values;
+    c.is_for_chat = watch_tells_chat(w, i);
     if (a->kind == ALERT_REDRIVE_STOPPED)
         add_stopped(&c, w, e, stopped, now);
     else if (a->kind == ALERT_CONSUMER_STALLED)

@@ -19,8 +19,7 @@ struct alert_told {
     uint64_t opened;     /* the breaker, by then */
     uint64_t lost;       /* the source's total, by then */
     int64_t met_since;   /* of a source's condition; 0 = not met */
-    uint64_t
-        mixed_id; /* of `unhealthy`: the last incident about several errors that has taken its parts */
+    int64_t searched_at; /* for acknowledgements that have ended */
     struct backlog_trend backlog;
     /* Requests for approval have their own schedule, so that they never delay an alert about a failure. */
     int64_t approval_at; /* 0 = never */
@@ -85,6 +84,9 @@ static inline bool watch_inherits(const struct watch *w, enum alert_kind kind) {
     return (w->inherited_kinds >> kind & 1) != 0;
 }
 
+/* True if people read alert i in a chat. Any other JSON receiver may be a pager or a program. */
+bool watch_tells_chat(const struct watch *w, size_t i);
+
 /* Replaces the alerts, and takes a reference. One that stays keeps its history. A new one reports the causes that appear
  * from `since`, and the openings of the circuit breaker after the first `opened`. */
 void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, uint64_t opened);
@@ -123,7 +125,10 @@ void watch_write_verdict(const struct watch *w, struct engine *e, const struct q
 /* Whether the condition that alert i has reported as this incident still applies. Not for those two kinds, nor for ALERT_OBJECTIVE. */
 bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                     const struct incident *incident, struct stopped_jobs *stopped, int64_t now);
-/* Appends a document of the same form that says that it is a test. */
+/* Appends a document without causes or figures. */
+void watch_write_notice(const char *kind, struct span queue, struct span summary,
+                        struct span desk_url, int64_t now, struct buf *body);
+/* The same for a test. */
 void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_url, int64_t now,
                       struct buf *body);
 /* It was told. */

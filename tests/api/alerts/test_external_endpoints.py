@@ -359,3 +359,14 @@ def test_abandoned_endpoints_do_not_keep_a_later_page_open(site, customers):
     some.answer(200, range(4, 12))
     site.run(11 * MINUTE, 11 * MINUTE, 2 * MINUTE, 2 * MINUTE)
     assert states(site) == [PAGE, RECOVERY]
+
+
+def test_the_chat_hears_once_of_an_endpoint_that_rejects_some_events(site, customers):
+    shop = customers(1, max_retries=100, backoff={"kind": "fixed", "base_seconds": 12 * HOUR, "jitter": "none"})
+    for _ in range(6):
+        shop.break_after_a_success([0], 400)
+        shop.answer(200, [0])
+        for _ in range(11):
+            shop.send()
+            site.run(4 * MINUTE)
+    assert [document["kind"] for document in bodies(site.chat)] == ["objective"]
