@@ -212,12 +212,10 @@ void unhealthy_open_incidents(struct watch *w, size_t i, const struct health *he
 /* -- the end ----------------------------------------------------------------------------------- */
 
 /* A late incident remains the same problem while it is open. */
-static bool has_current_incident(const struct incident *part, struct incident_list list,
-                                 bool may_outlast) {
+static bool has_current_incident(const struct incident *part, struct incident_list list) {
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
         if (x->id == part->objective_id)
-            return (x->is_active && x->kind != INCIDENT_UNATTENDED) ||
-                   (may_outlast && x->kind == INCIDENT_LATE);
+            return x->kind == INCIDENT_LATE || (x->is_active && x->kind != INCIDENT_UNATTENDED);
     return false;
 }
 
@@ -251,7 +249,7 @@ bool unhealthy_persists(const struct watch *w, size_t i, const struct incident *
                         struct engine *e, int64_t now) {
     const struct health h = engine_health(e, now, watch_name(w));
     const struct incident_list pages = engine_incidents(e, watch_name(w));
-    const bool is_missed = has_current_incident(part, pages, may_outlast_problem(w, i));
+    const bool is_missed = has_current_incident(part, pages);
     if (is_missed || part->is_recurrence)
         return is_missed && (has_problem(&h) || may_outlast_problem(w, i));
     if (part->cause == PART_SCHEDULE)

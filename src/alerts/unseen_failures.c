@@ -12,10 +12,8 @@ bool unseen_failures_are_unannounced(const struct engine *e, struct span queue) 
     return unseen_failures_has_notice(u) && !u.is_announced;
 }
 
-/* Any other JSON receiver may be a pager. */
 static bool is_chat(const struct watch *w, const struct alert *a) {
-    return a->kind == ALERT_UNHEALTHY &&
-           (alert_is_for_chat(a) || (a->format == ALERT_JSON && watch_inherits(w, a->kind)));
+    return a->kind == ALERT_UNHEALTHY && watch_tells_chat(w, (size_t)(a - w->alerts->items));
 }
 
 static void write_document(const struct notifier *n, struct buf *out) {

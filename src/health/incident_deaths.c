@@ -13,9 +13,7 @@ enum {
     ACTIVE_ERRORS_MAX = DYING_ACTIVE_MAX - 1, /* I2 */
     PENDING_MAX = 24,
     RESENT_MAX = 16,
-    /* How long a death with a placeholder waits for its error. During an incident, it is probably one more of the same. */
-    ERROR_WAIT_MS = 15 * 1000,
-    ERROR_WAIT_IN_INCIDENT_MS = 5 * MINUTE_MS,
+    ERROR_WAIT_MS = 15 * 1000, /* for which a death with a placeholder waits for its error */
 };
 
 /* -- deaths that belong to no incident yet ----------------------------------------------------- */
@@ -115,9 +113,9 @@ static uint64_t count_undecided(const struct incident_state *s, const struct dea
 
 /* False if no active incident takes these deaths. */
 static bool join_active(struct incident_state *s, const struct harm *deaths) {
-    struct objective_incident *incident = incident_list_find(s, INCIDENT_DYING, deaths->error);
+    struct objective_incident *incident = incidents_find_active(s, INCIDENT_DYING, deaths->error);
     if (incident == NULL)
-        incident = incident_list_find(s, INCIDENT_DYING, ERROR_MIXED);
+        incident = incidents_find_active(s, INCIDENT_DYING, ERROR_MIXED);
     if (incident == NULL)
         return false;
     if (!error_id_is_mixed(incident->harm.error))
@@ -272,8 +270,8 @@ static struct objective_incident *find_surge(const struct incident_state *s,
 static bool admit_known(const struct incident_state *s, struct harm *deaths) {
     if (incidents_count_active(s, INCIDENT_DYING) >= ACTIVE_ERRORS_MAX)
         deaths->error = ERROR_MIXED;
-    return incident_list_find(s, INCIDENT_DYING, deaths->error) == NULL &&
-           incident_list_find(s, INCIDENT_DYING, ERROR_MIXED) == NULL;
+    return incidents_find_active(s, INCIDENT_DYING, deaths->error) == NULL &&
+           incidents_find_active(s, INCIDENT_DYING, ERROR_MIXED) == NULL;
 }
 
 static void open_surges(struct incident_state *s, const struct death_facts *d,
@@ -351,7 +349,7 @@ static void deactivate_calm(struct incident_state *s, const struct death_facts *
         if (has_calmed(s, d, incident, limit))
             incident_list_deactivate(incident);
         if (incident->kind == INCIDENT_DYING && limit.allowed > 0 &&
-            incident_list_find(s, INCIDENT_DYING, incident->harm.error) == NULL)
+            incidents_find_active(s, INCIDENT_DYING, incident->harm.error) == NULL)
             triage_end_incident(s, d, i, s->minute_end);
         else if (incident->kind == INCIDENT_SILENT && s->succeeded_at >= incident->opened_at)
             incident_list_end(s, i);
@@ -476,10 +474,7 @@ void incidents_note_death(struct incident_state *s, const struct death_facts *d,
                               .deaths = 1,
                               .lost = death->leaves_no_letter};
     outage_note_death(s, &harm, death->first_failed_at);
-    int64_t wait_ms = 0;
-    if (death->awaits_error && incident_list_find(s, INCIDENT_DYING, death->error) == NULL)
-        wait_ms = incidents_count_active(s, INCIDENT_DYING) > 0 ? ERROR_WAIT_IN_INCIDENT_MS
-                                                                : ERROR_WAIT_MS;
+    const int64_t wait_ms = death->awaits_error ? ERROR_WAIT_MS : 0;
     add_pending(s, (struct pending_deaths){harm, end_of_minute(now + wait_ms), is_known});
 }
 
@@ -518,7 +513,7 @@ void incidents_note_late_error(struct incident_state *s, const struct objectives
     }
     for (uint32_t i = 0; i < s->open_count; i++)
         if (incident_covers(&s->open[i], from, died_at) &&
-            incident_list_find(s, INCIDENT_DYING, to) == NULL)
+            incidents_find_active(s, INCIDENT_DYING, to) == NULL)
             s->open[i].harm.error = to;
 }
 

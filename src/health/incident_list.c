@@ -18,19 +18,13 @@ bool harm_covers(const struct harm *harm, struct error_id error, int64_t at) {
     return error_id_equal(harm->error, error) && harm->first_at <= at && at <= harm->last_at;
 }
 
-struct objective_incident *incident_list_find(const struct incident_state *s,
-                                              enum incident_kind kind, struct error_id error) {
+struct objective_incident *incidents_find_active(const struct incident_state *s,
+                                                 enum incident_kind kind, struct error_id error) {
     for (uint32_t i = 0; i < s->open_count; i++)
         if (s->open[i].kind == kind && s->open[i].is_active &&
             error_id_equal(s->open[i].harm.error, error))
             return &s->open[i];
     return NULL;
-}
-
-const struct objective_incident *incidents_find_active(const struct incident_state *s,
-                                                       enum incident_kind kind,
-                                                       struct error_id error) {
-    return incident_list_find(s, kind, error);
 }
 
 unsigned incidents_count_active(const struct incident_state *s, enum incident_kind kind) {
@@ -48,12 +42,6 @@ void incident_list_deactivate(struct objective_incident *incident) {
 void incident_list_end(struct incident_state *s, uint32_t index) {
     s->open_count--;
     memmove(s->open + index, s->open + index + 1, (s->open_count - index) * sizeof *s->open);
-}
-
-void incident_list_end_all(struct incident_state *s, enum incident_kind kind) {
-    for (uint32_t i = s->open_count; i-- > 0;)
-        if (s->open[i].kind == kind)
-            incident_list_end(s, i);
 }
 
 /* The first page above `after` that has an incident about a schedule, or 0. */

@@ -12,9 +12,6 @@ static inline int64_t end_of_minute(int64_t at) {
 void harm_add(struct harm *to, const struct harm *more);
 bool harm_covers(const struct harm *harm, struct error_id error, int64_t at);
 
-/* The active incident with this error, or NULL. */
-struct objective_incident *incident_list_find(const struct incident_state *s,
-                                              enum incident_kind kind, struct error_id error);
 /* Appends an active incident with its own page. It may merge others, and so invalidates pointers and indexes. */
 struct objective_incident *incident_list_open(struct incident_state *s, enum incident_kind kind,
                                               int64_t at, struct harm harm);
@@ -30,4 +27,3 @@ bool incident_list_is_quiet(const struct incident_state *s,
                             int64_t now);
 void incident_list_deactivate(struct objective_incident *incident);
 void incident_list_end(struct incident_state *s, uint32_t index);
-void incident_list_end_all(struct incident_state *s, enum incident_kind kind);

@@ -38,7 +38,7 @@ static bool extend_reported_outage(struct incident_state *s, struct error_id err
 
 /* The messages since the last success leave the active incident for one with its own page. */
 static void review_late_messages(struct incident_state *s, const struct incident_facts *f) {
-    struct objective_incident *old = incident_list_find(s, INCIDENT_LATE, ERROR_MIXED);
+    struct objective_incident *old = incidents_find_active(s, INCIDENT_LATE, ERROR_MIXED);
     if (old == NULL || f->late_without_success == 0 ||
         extend_reported_outage(s, old->first_error, f->now))
         return;
@@ -67,7 +67,7 @@ static void review_deaths(struct incident_state *s, const struct incident_facts 
         s->streak.harmed_at - s->streak.first_at < SURGE_MINUTES * MINUTE_MS ||
         !are_deaths_taken(s, f))
         return;
-    struct objective_incident *old = incident_list_find(s, INCIDENT_DYING, s->streak.error);
+    struct objective_incident *old = incidents_find_active(s, INCIDENT_DYING, s->streak.error);
     if (old != NULL)
         incident_list_deactivate(old);
     struct objective_incident *incident = incident_list_open(s, INCIDENT_DYING, f->now, s->streak);

@@ -134,7 +134,7 @@ static void add_late_harm(struct incident_state *s, const struct incident_facts 
 /* A stall that starts to lose messages is still the same problem. */
 static struct late_subject subject_of_drops(const struct incident_state *s,
                                             const struct incident_facts *f) {
-    const struct objective_incident *stall = incident_list_find(s, INCIDENT_LATE, ERROR_MIXED);
+    const struct objective_incident *stall = incidents_find_active(s, INCIDENT_LATE, ERROR_MIXED);
     if (f->lacks_workers || f->drops.lacks_workers)
         return (struct late_subject){.reason = LATE_NO_WORKER};
     if (stall != NULL && s->succeeded_at < stall->opened_at)
@@ -270,18 +270,18 @@ static void review_silence(struct incident_state *s, const struct incident_facts
     s->silent_from = success_ms == 0       ? 0
                      : s->silent_from == 0 ? f->now
                                            : MAX(s->silent_from, s->succeeded_at);
-    const struct objective_incident *silent = incident_list_find(s, INCIDENT_SILENT, ERROR_MIXED);
+    const struct objective_incident *silent =
+        incidents_find_active(s, INCIDENT_SILENT, ERROR_MIXED);
     const bool is_missed = success_ms != 0 && f->now - s->silent_from >= success_ms;
     if (is_missed && !is_silence_explained(s, f))
         (void)incident_list_open(s, INCIDENT_SILENT, f->now, (struct harm){.harmed_at = f->now});
     else if (!is_missed && silent != NULL && s->succeeded_at < silent->opened_at)
-        incident_list_end_all(s, INCIDENT_SILENT); /* the objective has changed */
+        incident_list_end(s, (uint32_t)(silent - s->open)); /* the objective has changed */
 }
 
 /* -- the review -------------------------------------------------------------------------------- */
 
 static void check_invariants(const struct incident_state *s) {
-    _Static_assert(INCIDENT_ACTIVE_MAX == 1 + 1 + DYING_ACTIVE_MAX, "I2");
     assert(incidents_count_active(s, INCIDENT_LATE) <= 1 &&
            incidents_count_active(s, INCIDENT_SILENT) <= 1); /* I2 */
     assert(incidents_count_active(s, INCIDENT_DYING) <= DYING_ACTIVE_MAX);

@@ -31,7 +31,6 @@ enum {
     INCIDENT_INACTIVE_MAX = 16,          /* of one kind */
     INCIDENT_SCHEDULE_PAGES_MAX = 16,
     INCIDENT_ERRORS_MAX = 3,       /* I2 */
-    INCIDENT_ACTIVE_MAX = 15,      /* besides those about schedules */
     INCIDENT_RESENT_IDS_MAX = 256, /* the widest range of ids that the review may look up */
 };
 
@@ -323,8 +322,7 @@ const struct objective_incident *incidents_find_report(const struct incident_sta
 bool incidents_expect_one(const struct incident_state *s, const struct objectives *o);
 unsigned incidents_count_active(const struct incident_state *s, enum incident_kind kind);
 /* NULL if there is none. */
-const struct objective_incident *incidents_find_active(const struct incident_state *s,
-                                                       enum incident_kind kind,
-                                                       struct error_id error);
+struct objective_incident *incidents_find_active(const struct incident_state *s,
+                                                 enum incident_kind kind, struct error_id error);
 /* The dying incidents, in the form of the verdict on `dead_share`. */
 struct death_excess incidents_as_excess(const struct incident_state *s, struct death_limit limit);

@@ -218,9 +218,9 @@ static const struct {
     /* Errors that are reported late */
     {&zero, "d? eA 1m", "dying:A"},
     {&zero, "d? 10m eA 10m", "dying:A"},
-    {&zero, "dA 10m d? 4m eA 10m", "dying:A"},
+    {&zero, "dA 10m d? eA 10m", "dying:A"},
     {&zero, "dA 10m d? 2m eB 1m", "dying:A dying:B"},
-    {&zero, "dA 10m d? 6m", "dying:A dying:?"},
+    {&zero, "dA 10m d? 1m", "dying:A dying:?"},
 
     /* A share above 0 */
     {&tenth, "20dA 80s 1m", ""},

@@ -435,7 +435,7 @@ def test_errors_within_five_minutes_share_a_page(start):
 @pytest.mark.parametrize("delay", [10, 3 * MINUTE, 10 * MINUTE])
 def test_an_error_that_is_reported_late_opens_no_incident(start, delay):
     site = Pager(start, objectives=NO_DEATHS)
-    for seconds in delay, min(delay, 3 * MINUTE), 10:
+    for seconds in delay, 10, 10:
         [letter] = site.process([{"action": "fail", "permanent": True}])
         site.wait(seconds)
         report(site, letter)
