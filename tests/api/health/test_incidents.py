@@ -706,8 +706,10 @@ def test_unhealthy_reports_each_incident_once_and_leads_with_no_error_that_has_s
         site.wait(HOUR)
     for _ in range(2):
         site.send()
-        site.claim()
+        hung = site.claim()
         site.wait(600)
+        calm_down(site)
+        site.settle(hung, [SUCCEED])
         calm_down(site)
     assert [summary.startswith("KeyError") for summary in unhealthy_alerts(site)] == [True, True, False, False]
 

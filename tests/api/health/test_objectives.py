@@ -233,7 +233,7 @@ def test_workers_that_stop_during_an_outage_page_once_more(start, objectives, st
         site.wait(30)
     site.send()
     site.wait(10 * MINUTE)
-    assert site.pages() == ["trigger"]
+    assert site.pages() == ["trigger"] * (2 if "finish_seconds" in objectives else 1)
     assert site.wait(6 * MINUTE) == site.wait(10 * MINUTE) == state and site.pages().count("trigger") == 2
 
 
