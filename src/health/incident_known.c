@@ -35,16 +35,14 @@ static uint32_t find_rarest(const struct incident_state *s) {
     return rarest;
 }
 
-/* The first deaths after a page belong to it, as they do after that of a dying incident. So do those that end an outage which has
- * paged for its late messages. A page's id is the time at which it opened. */
+/* The first deaths after a page belong to it, as they do after that of a dying incident. A page's id is the time at which it opened. */
 static struct death_history begin_history(const struct incident_state *s, struct error_id error) {
     struct death_history history = {.count = SURGE_HISTORY_MINUTES};
     for (const struct objective_incident *x = s->open; x < s->open + s->open_count; x++) {
         if (!error_id_equal(incident_error(x), error))
             continue;
         const int64_t page_minutes = MAX(s->minute_end - (int64_t)x->page, 0) / MINUTE_MS;
-        const bool is_same_outage = x->kind == INCIDENT_LATE && s->succeeded_at < (int64_t)x->page;
-        history.count = is_same_outage ? 0 : (uint32_t)MIN(history.count, page_minutes);
+        history.count = (uint32_t)MIN(history.count, page_minutes);
         history.peak = MAX(history.peak, x->history.peak);
     }
     return history;

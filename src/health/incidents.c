@@ -131,17 +131,6 @@ static void add_late_harm(struct incident_state *s, const struct incident_facts 
     incident->has_removal = false;
 }
 
-/* A stall that starts to lose messages is still the same problem. */
-static struct late_subject subject_of_drops(const struct incident_state *s,
-                                            const struct incident_facts *f) {
-    const struct objective_incident *stall = incidents_find_active(s, INCIDENT_LATE, ERROR_MIXED);
-    if (f->lacks_workers || f->drops.lacks_workers)
-        return (struct late_subject){.reason = LATE_NO_WORKER};
-    if (stall != NULL && s->succeeded_at < stall->opened_at)
-        return (struct late_subject){stall->reason, stall->first_error};
-    return (struct late_subject){.reason = LATE_BACKLOG};
-}
-
 static bool has_message_due(const struct incident_facts *f, int64_t from, int64_t until) {
     return f->oldest_due_at != 0 && f->oldest_due_at <= until &&
            (f->oldest_due_at >= from || f->newest_due_at(f->ctx, until) >= from);
@@ -187,7 +176,9 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
     }
     if (f->drops.late_since != 0) {
         const struct harm harm = {.first_at = f->drops.since, .harmed_at = f->drops.last_at};
-        add_late_harm(s, f, harm, subject_of_drops(s, f));
+        const bool is_absent = f->lacks_workers || f->drops.lacks_workers;
+        add_late_harm(s, f, harm,
+                      (struct late_subject){.reason = is_absent ? LATE_NO_WORKER : LATE_BACKLOG});
     }
 }
 

@@ -145,7 +145,7 @@ static const struct {
     {&finish, "EA L aA F s zA", ""},
     {&none, "EA DB aA SB", "kept:A"},
     {&all, "EA L aA 5m 99dA 1m", "late"},
-    {&all, "EA L aA 120m 99dA 1m", "late"},
+    {&all, "EA L aA 120m 99dA 1m", "late dying:A"},
     {&all, "EA L aA 1m s 40m 99dA 1m", "(late) dying:A"},
 
     /* Credit for the messages that await a retry */

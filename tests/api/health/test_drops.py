@@ -153,12 +153,12 @@ def test_drops_join_the_page_of_late_messages_and_the_chat_hears_of_them(start):
     assert len(chat(site)) == 2 and EXPIRED in chat(site)[1]
 
 
-def test_a_hung_worker_and_the_drops_behind_it_are_one_page(start):
+def test_the_drops_behind_a_hung_worker_have_their_own_page(start):
     site = work_queue(start, ttl_seconds=10 * MINUTE)
     site.send()
     site.claim()
     produce(site, 120)
-    assert len(site.documents()) == 1 and EXPIRED in site.incidents()[0]["summary"]
+    assert ["has not finished message 1" in summary for summary in site.summaries()] == [True, False] and EXPIRED in site.summaries()[1]
 
 
 def test_a_backlog_that_expires_is_no_recovery(start):
