@@ -28,27 +28,17 @@ static int64_t unattended_since(const struct search *s, const struct group *caus
     return MAX(MAX(arrived_at, opened_at), s->queue->objective_state.incidents.triage_from);
 }
 
-/*
- * The first letter which shows that nothing works. The bad rows of a batch do not: they die after its last success, but have begun to fail
- * before it. Nor does one usual failure, like a bounced mail in a quiet night: its worker has blamed the message, and successes have
- * followed its cause before.
- */
+/* The first letter which shows that nothing works. The bad rows of a batch do not: they die after its last success, but have begun to fail
+ * before it. */
 static const struct letter *first_quiet_letter(const struct search *s, const struct group *g,
-                                               const struct group *cause, int64_t after) {
+                                               int64_t after) {
     const int64_t succeeded_at = s->queue->objective_state.incidents.succeeded_at;
-    bool allows_usual_failure = cause->image.first_seen < succeeded_at;
     const struct letter *l = group_first_letter_after(s->st, g, after);
-    for (int skipped = 0; l != NULL; l = group_first_letter_after(s->st, g, l->died_at)) {
+    for (int skipped = 0; l != NULL && skipped < SKIPPED_LETTERS_MAX; skipped++) {
         const struct extra *x = slot_extra(s->st, slot_at(s->st, l->slot));
-        const bool failed_earlier = x->first_failed_at != 0 && x->first_failed_at <= succeeded_at;
-        if (failed_earlier && skipped < SKIPPED_LETTERS_MAX) {
-            skipped++;
-        } else if (allows_usual_failure && x->reason == REASON_PERMANENT) {
-            allows_usual_failure = false;
-            skipped = 0;
-        } else {
+        if (x->first_failed_at == 0 || x->first_failed_at > succeeded_at)
             break;
-        }
+        l = group_first_letter_after(s->st, g, l->died_at);
     }
     return l;
 }
@@ -60,7 +50,7 @@ static int64_t page_time(const struct search *s, const struct group *g, const st
     const int64_t at = unattended_since(s, cause, first) + s->triage_ms;
     const int64_t after =
         MAX(MAX(first->died_at, incidents->triage_from) - 1, incidents->succeeded_at);
-    const struct letter *quiet = s->quiet_ms != 0 ? first_quiet_letter(s, g, cause, after) : NULL;
+    const struct letter *quiet = s->quiet_ms != 0 ? first_quiet_letter(s, g, after) : NULL;
     return quiet != NULL ? MIN(at, unattended_since(s, cause, quiet) + s->quiet_ms) : at;
 }
 

@@ -77,14 +77,12 @@ def test_a_letter_that_no_success_follows_pages_after_the_time_to_finish(start):
     assert site.summaries()[0].endswith("1 dead letter is unattended, and no message has succeeded since the last death")
 
 
-def test_a_permanent_failure_that_successes_have_followed_before_needs_two_such_letters(start):
+def test_that_holds_for_a_permanent_failure_which_successes_have_followed_before(start):
     site = Triage(start)
     site.process([DIE])
     site.succeed()
     site.process([DIE])
-    site.wait(2 * HOUR)
-    site.process([DIE])
-    assert pages_at(site, 2 * MINUTE + 3 * HOUR)
+    assert pages_at(site, 2 * MINUTE + HOUR)
 
 
 def test_the_bad_rows_of_a_batch_wait_for_a_day_although_they_die_last(start):
@@ -175,6 +173,7 @@ def test_a_letter_that_dies_during_an_acknowledgement_is_attended_and_a_later_on
     site.succeed()
     site.wait(3 * DAY - site.seconds)
     site.process([DIE])
+    site.succeed()
     assert pages_at(site, 4 * DAY) and site.incidents()[0]["letters"] == 1
 
 
