@@ -49,13 +49,14 @@ static void copy_member(const struct json *object, size_t i, struct json_writer 
 }
 
 /* A key usually stands for a tenant, and a decision about the whole cause would cover the next one too. */
-static void put_trigger(struct span trigger, struct span key, struct span title,
+static void put_trigger(struct span trigger, const struct json *cause, bool blames_key,
                         struct json_writer *w) {
+    const struct span key = member_text(cause, "key");
     struct buf text = {.max = SIZE_MAX};
     buf_add_span(&text, trigger);
-    if (span_starts_with(trigger, "key ") && !span_starts_with(title, "[key="))
+    if (blames_key && !span_starts_with(member_text(cause, "title"), "[key="))
         buf_printf(&text,
-                   "; to acknowledge only that key, first run `nixie group %.*s --split-by key`",
+                   "; to acknowledge only one key, first run `nixie group %.*s --split-by key`",
                    (int)key.n, (const char *)key.p);
     member_put_text(w, "trigger", buf_span(&text));
     buf_release(&text);
@@ -79,7 +80,7 @@ static bool put_cause(struct service *s, struct span queue, const struct json *c
     json_begin(w, '{');
     for (size_t i = 0; i < json_count(cause); i++)
         copy_member(cause, i, w);
-    put_trigger(trigger, member_text(cause, "key"), member_text(cause, "title"), w);
+    put_trigger(trigger, cause, diagnosis_blames_key(s, key), w);
     json_end(w, '}');
     return true;
 }

@@ -126,9 +126,8 @@ void describe_silence(int64_t age_ms, int64_t success_ms, struct buf *out) {
 }
 
 static void describe_message(const struct incident_view *v, struct buf *out) {
-    if (v->late_reason == LATE_POSTPONED)
-        buf_printf(out, "message %" PRIu64 " keeps being postponed", v->message_id);
-    else if (v->late_reason == LATE_BLOCKED)
+    describe_age(v->age_ms, v->declared.finish_ms, out);
+    if (v->late_reason == LATE_BLOCKED)
         buf_printf(out, "its key is blocked by message %" PRIu64, v->message_id);
     else if (v->worker.bytes > 0)
         buf_printf(out, "worker \"%.*s\" has not finished message %" PRIu64, v->worker.bytes,
@@ -151,8 +150,9 @@ static void describe_late(const struct incident_view *v, struct buf *out) {
         text_add_duration(v->declared.finish_ms, out);
     } else if (v->message_id == 0) {
         describe_lateness(v->age_ms, v->declared.finish_ms, v->late_reason, out);
+    } else if (v->late_reason == LATE_POSTPONED) { /* which has moved its due time */
+        buf_printf(out, "message %" PRIu64 " keeps being postponed, and is late", v->message_id);
     } else {
-        describe_age(v->age_ms, v->declared.finish_ms, out);
         describe_message(v, out);
     }
 }
@@ -248,16 +248,21 @@ static void add_inspection(const char *what, struct span queue, uint64_t message
     add_command("show", queue, id, out);
 }
 
+static void add_message_step(const struct incident_view *v, struct buf *out) {
+    add_inspection("that message", v->queue, v->message_id, out);
+    buf_add_str(out, v->late_reason == LATE_BLOCKED ? ", and redrive or discard it"
+                                                    : ", and cancel it if it waits in vain");
+}
+
 static void add_late_step(const struct incident_view *v, const char *key, struct buf *out) {
     static const char *const steps[] = {
         [LATE_PAUSED] = "resume the queue with ",
         [LATE_NO_WORKER] = "start the queue's workers",
         [LATE_LIMITED] = "raise max_rate or max_processing",
         [LATE_BACKLOG] = "add workers, because there are too few for this load",
-        [LATE_BLOCKED] = "unpark the key, or redrive or discard its first message",
+        [LATE_BLOCKED] = "unpark the key",
         [LATE_RUNNING] = "check that worker, and restart it if it hangs",
-        [LATE_POSTPONED] =
-            "check why the handler postpones it, or postpone it by at least finish_seconds if that is intended",
+        [LATE_POSTPONED] = "check why the handler postpones its jobs",
         [LATE_DOWNTIME] = "check that the workers have reconnected and are catching up",
         [LATE_NO_SUCCESS] = "check whether the workers hang or fail"};
     const bool has_reason = v->age_ms > 0 || v->drops.since != 0;
@@ -265,6 +270,8 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         buf_add_str(out, "check that the workers can finish a message");
     else if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)
         add_fix(v, key, out);
+    else if (v->message_id != 0 && v->late_reason != LATE_RUNNING)
+        add_message_step(v, out);
     else if (v->late_reason == LATE_BACKLOG && v->is_push)
         buf_add_str(
             out,
@@ -273,10 +280,6 @@ static void add_late_step(const struct incident_view *v, const char *key, struct
         buf_add_str(out, steps[v->late_reason]);
     if (has_reason && v->late_reason == LATE_PAUSED)
         add_command("resume", v->queue, "", out);
-    if (v->message_id != 0 && v->late_reason != LATE_RUNNING) {
-        buf_add_str(out, "; ");
-        add_inspection("it", v->queue, v->message_id, out);
-    }
 }
 
 /* A subscription for each instance of an application outlives that instance while its topic has traffic. */

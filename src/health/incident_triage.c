@@ -71,11 +71,6 @@ static struct objective_incident *find_sibling(const struct incident_state *s,
     return NULL;
 }
 
-/* I9 */
-static bool keeps_page_open(struct error_facts facts) {
-    return facts.awaits_fix || facts.has_unattended_letters;
-}
-
 void triage_end_incident(struct incident_state *s, const struct death_facts *d, uint32_t index,
                          int64_t now) {
     struct objective_incident *incident = &s->open[index], *sibling = find_sibling(s, incident);
@@ -84,7 +79,8 @@ void triage_end_incident(struct incident_state *s, const struct death_facts *d, 
         sibling->outage_at = MAX(sibling->outage_at, incident->outage_at);
     if (sibling != NULL && sibling->kind == INCIDENT_UNATTENDED)
         sibling->harm.harmed_at = MAX(sibling->harm.harmed_at, incident->harm.harmed_at);
-    if (sibling != NULL || !keeps_page_open(error_facts_of(d, error, now))) {
+    const struct error_facts facts = error_facts_of(d, error, now);
+    if (sibling != NULL || !(facts.awaits_fix || facts.has_unattended_letters)) { /* I9 */
         incident_list_end(s, index);
         return;
     }

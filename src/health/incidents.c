@@ -13,13 +13,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-static bool has_masked_message(struct span title) {
-    return span_equal_str(title, MASK_PLACEHOLDER) || span_ends_with(title, ": " MASK_PLACEHOLDER);
-}
-
 struct error_id error_id_of(uint64_t cause, struct span title) {
-    const uint64_t hash =
-        has_masked_message(title) ? hash64(title, cause) : title_error_hash(title);
+    const bool is_alone = title_is_of_part(title) || span_equal_str(title, MASK_PLACEHOLDER) ||
+                          span_ends_with(title, ": " MASK_PLACEHOLDER);
+    const uint64_t hash = is_alone ? hash64(title, cause) : title_error_hash(title);
     return (struct error_id){cause, MAX(hash, ERROR_UNKNOWN.title_hash)};
 }
 
@@ -87,8 +84,11 @@ static bool takes_lateness(const struct incident_state *s, const struct objectiv
            !(is_about_waiting(x) && incident_list_is_quiet(s, x, INCIDENT_QUIET_MS, now));
 }
 
-/* I3. An outage or an absence of the workers also explains the backlog that it leaves. */
-static bool explains(const struct objective_incident *late, struct late_subject subject) {
+/* I3. An outage, a pause or an absence of the workers also explains the backlog that it leaves. */
+static bool explains(const struct incident_state *s, const struct objective_incident *late,
+                     struct late_subject subject) {
+    if (subject.reason == LATE_NO_WORKER && s->succeeded_at >= late->outage_at + INCIDENT_QUIET_MS)
+        return false;
     if (error_id_is_known(subject.error))
         return error_id_equal(late->first_error, subject.error) &&
                is_about_waiting(late) == (subject.reason == LATE_BACKLOG);
@@ -107,7 +107,7 @@ static struct objective_incident *need_late_incident(struct incident_state *s,
     for (uint32_t i = s->open_count; i-- > 0;) {
         if (!takes_lateness(s, &s->open[i], f->now))
             continue;
-        if (explains(&s->open[i], subject))
+        if (explains(s, &s->open[i], subject))
             return &s->open[i];
         errors += error_id_is_known(s->open[i].first_error);
     }
@@ -129,6 +129,7 @@ static void add_late_harm(struct incident_state *s, const struct incident_facts 
         x->is_active = x->kind == INCIDENT_LATE ? x == incident : x->is_active;
     harm_add(&incident->harm, &harm);
     incident->has_removal = false;
+    incident->outage_at = subject.reason == LATE_NO_WORKER ? f->now : incident->outage_at;
 }
 
 static bool has_message_due(const struct incident_facts *f, int64_t from, int64_t until) {
@@ -136,7 +137,7 @@ static bool has_message_due(const struct incident_facts *f, int64_t from, int64_
            (f->oldest_due_at >= from || f->newest_due_at(f->ctx, until) >= from);
 }
 
-/* I4, I8. The incident with the newest late message also has those that are about to become late. */
+/* I4, I8. A backlog, and the incident with the newest late message, also have those that are about to become late. */
 static bool late_has_ended(const struct incident_state *s, const struct incident_facts *f,
                            const struct objective_incident *incident, bool is_newest) {
     const int64_t finish_ms = f->objectives.finish_ms;
@@ -148,7 +149,8 @@ static bool late_has_ended(const struct incident_state *s, const struct incident
     if (finish_ms == 0 || f->now - harm->first_at < finish_ms) /* the objective has changed */
         return true;
     int64_t until = f->now - finish_ms / 2 - 1;
-    if (!is_newest || (!incident->is_active && incident->has_removal))
+    const bool is_backlog = is_about_waiting(incident) && takes_lateness(s, incident, f->now);
+    if (!(is_newest || is_backlog) || (!incident->is_active && incident->has_removal))
         until = MIN(until, harm->last_at);
     return (incident->has_removal || s->succeeded_at >= harm->harmed_at) &&
            !has_message_due(f, harm->first_at, until);
@@ -176,9 +178,7 @@ static void review_late(struct incident_state *s, const struct incident_facts *f
     }
     if (f->drops.late_since != 0) {
         const struct harm harm = {.first_at = f->drops.since, .harmed_at = f->drops.last_at};
-        const bool is_absent = f->lacks_workers || f->drops.lacks_workers;
-        add_late_harm(s, f, harm,
-                      (struct late_subject){.reason = is_absent ? LATE_NO_WORKER : LATE_BACKLOG});
+        add_late_harm(s, f, harm, (struct late_subject){.reason = f->drops_reason});
     }
 }
 

@@ -60,7 +60,8 @@ enum late_reason {
 };
 
 /* Two are the same error if either member agrees: an outage has many causes with one title, and a cause's title can change. Zeros stand
- * for several errors. A masked message says nothing about its error, so such a title agrees with no other cause. */
+ * for several errors. A masked message says nothing about its error, so such a title agrees with no other cause. Nor does that of a
+ * part, which a person has split off to treat it separately. */
 struct error_id {
     uint64_t cause;      /* its key, or 0 */
     uint64_t title_hash; /* never 0 for one error */
@@ -101,7 +102,7 @@ struct objective_incident {
     bool has_removal;
     enum late_reason reason; /* late: as in struct late_subject */
     int64_t opened_at;
-    int64_t outage_at; /* the last harm of an outage that its page has reported, or 0 */
+    int64_t outage_at; /* the last harm of an outage or absence that its page has reported, or 0 */
     struct harm harm;
     struct finish_counts counts; /* dying: of the whole queue, while it was active */
     uint64_t letters;  /* dying: those that are unresolved; unattended: those that are so */
@@ -267,8 +268,7 @@ struct overdue_cause {
 
 /* What makes a message late. */
 struct late_subject {
-    /* LATE_NO_WORKER includes a pause, and LATE_BACKLOG every other reason for which a ready message waits. */
-    enum late_reason reason;
+    enum late_reason reason; /* LATE_BACKLOG includes LATE_LIMITED and LATE_FAILING */
     struct error_id error; /* zeros if there is none; ERROR_UNKNOWN until a restart has found it */
 };
 
@@ -281,6 +281,7 @@ struct incident_facts {
     uint64_t late_without_success; /* late retries whose first failure no success has followed */
     bool lacks_workers;            /* they are absent, or the queue is paused */
     struct drop_facts drops;
+    enum late_reason drops_reason; /* as in struct late_subject */
     const struct schedule_facts *schedules;
     size_t schedule_count;
     const struct overdue_cause *overdue_causes; /* not every review lists them */

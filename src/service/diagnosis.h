@@ -17,6 +17,8 @@ void diagnoses_free(struct diagnoses *d);
 /* The first difference of the stored diagnosis, masked, such as `payload.currency is "JPY"`, or empty. Without `quotes_values`, it
  * is `payload.currency has one particular value`. Valid until the next loop iteration. */
 struct span diagnosis_trigger(struct service *s, uint64_t key, bool quotes_values);
+/* True if the key is among the differences of the stored diagnosis. A payload that has the tenant too can come first. */
+bool diagnosis_blames_key(struct service *s, uint64_t key);
 /* True if the stored diagnosis is current, or none can be made. Otherwise it is made at once, and a loop iteration follows its end. */
 bool diagnosis_prepare(struct service *s, uint64_t key);
 

@@ -53,6 +53,9 @@ static const struct {
     {&finish, "L 6m W L", "(late) late"},
     {&finish, "W L 6m W L", "late"},
     {&finish, "W L 1m W s 30m W L", "(late) late"},
+    {&finish, "W L W 29m L s W 9m L", "late"},
+    {&finish, "W L W 30m L s W 9m L", "(late) late"},
+    {&finish, "L 6m EA L 1m F s", "(late) late"},
     {&finish, "EA L 6m W L 6m W L 1m N N s", "late"},
     {&finish, "EA L 6m EB L 6m EC L 6m ED L 6m EE L 6m EF L", "(late) (late) (late) late"}, /* I2 */
     {&finish, "B 1m s 45m B 1m s 9999m B", "late"},

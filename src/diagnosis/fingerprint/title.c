@@ -153,6 +153,10 @@ static size_t label_bytes(struct span text, bool is_split) {
     return equals != NULL ? (size_t)(equals - text.p) + 1 : 0;
 }
 
+bool title_is_of_part(struct span title) {
+    return span_starts_with(title, "[") && label_bytes(span_of(title.p + 1, title.n - 1), true) > 0;
+}
+
 static void add_label_value(struct span value, struct buf *out) {
     struct lexer l = lexer_begin(value, false);
     for (struct lexeme x; lexer_next(&l, &x);)

@@ -6,6 +6,8 @@
 
 /* Replaces `out` with the title, with a placeholder for each value, also for that of a split or of `group_by`. */
 void title_hide_values(struct span title, struct buf *out);
+/* True for the title of a part of a split cause. */
+bool title_is_of_part(struct span title);
 /* Identifies an error by its title, without values such as order numbers, and without the task. 0 for an empty title. */
 uint64_t title_error_hash(struct span title);
 

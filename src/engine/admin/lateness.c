@@ -146,6 +146,8 @@ static bool lacks_workers(const struct engine *e, const struct queue *q, int64_t
 void lateness_add_facts(const struct engine *e, const struct queue *q, struct incident_facts *f) {
     f->drops = queue_drop_facts(q, f->objectives.finish_ms);
     f->lacks_workers = lacks_workers(e, q, f->now);
+    f->drops_reason = drops_late_reason(&f->drops, q->paused_at != 0);
+    f->drops_reason = f->drops_reason == LATE_NO_SUCCESS ? LATE_BACKLOG : f->drops_reason;
     f->late_without_success = q->objective_state.late_retries.without_success;
     const struct oldest_due oldest = oldest_late(e, q);
     const int64_t age_ms = oldest_due_age_ms(&oldest, f->now),
@@ -165,9 +167,9 @@ struct error_id lateness_error_of(const struct engine *e, uint64_t cause) {
 }
 
 /* Sets the reason why a message with this stage and due time is late. For a running or blocked one, it also sets the message that is
- * to blame, and for a blocked one the cause. */
+ * to blame, and for a blocked one the cause. A pause or an absence of the workers counts if it has begun by `stopped_by`. */
 static void find_reason(struct engine *e, const struct queue *q, int64_t now, enum due_stage stage,
-                        int64_t due_at, struct incident_view *v) {
+                        int64_t due_at, int64_t stopped_by, struct incident_view *v) {
     const struct engine_state *st = &e->st;
     const struct slot *blocker = stage == DUE_BLOCKED ? find_blocker(st, q, due_at) : NULL;
     const uint64_t cause = blocker != NULL ? cause_of(st, blocker) : 0;
@@ -184,6 +186,8 @@ static void find_reason(struct engine *e, const struct queue *q, int64_t now, en
                              .paused_at = q->paused_at,
                              .ready = q->ready};
     health_add_backlog(e, q, &f);
+    f.paused_at = f.paused_at <= stopped_by ? f.paused_at : 0;
+    f.absent_since = f.absent_since <= stopped_by ? f.absent_since : 0;
     v->late_reason = health_late_reason(&f, running.is_held   ? DUE_RUNNING
                                             : has_only_waited ? DUE_READY
                                                               : stage);
@@ -198,13 +202,13 @@ static void find_reason(struct engine *e, const struct queue *q, int64_t now, en
 
 struct late_subject lateness_newest_subject(struct engine *e, const struct queue *q, int64_t now) {
     const struct late_retries *retries = &q->objective_state.late_retries;
-    const struct oldest_due newest = newest_late(e, q, now - queue_objectives(e, q).finish_ms);
+    const int64_t finish_ms = queue_objectives(e, q).finish_ms;
+    const struct oldest_due newest = newest_late(e, q, now - finish_ms);
     const enum due_stage stage = newest_stage(&newest);
     struct incident_view v = {0};
-    find_reason(e, q, now, stage, newest.at[stage], &v);
+    /* A short stop, as for a deployment, is not what has made the message late. */
+    find_reason(e, q, now, stage, newest.at[stage], now - finish_ms / 2, &v);
     const enum late_reason reason = v.late_reason;
-    if (reason == LATE_PAUSED)
-        return (struct late_subject){.reason = LATE_NO_WORKER};
     if (reason == LATE_RETRYING && retries->newest.is_unsorted)
         return (struct late_subject){reason, ERROR_UNKNOWN};
     const uint64_t cause = reason == LATE_FAILING    ? health_retried_cause(e, q)
@@ -264,10 +268,15 @@ void lateness_explain(struct engine *e, const struct queue *q, int64_t now,
         return;
     v->age_ms = age_ms;
     v->is_push = q->effective.is_push;
-    find_reason(e, q, now, oldest_due_stage(&due, now), now - age_ms, v);
+    find_reason(e, q, now, oldest_due_stage(&due, now), now - age_ms, now, v);
     /* One stage has both, and the newest late message may belong to another incident. */
     if (is_about_retries(v->late_reason) && is_about_retries(v->incident->reason))
         v->late_reason = v->incident->reason;
+    /* Jobs that an earlier page has reported hold all workers. */
+    const int64_t running_at = queue_oldest_due(&e->st, q).at[DUE_RUNNING];
+    if (v->late_reason == LATE_BACKLOG && running_at != 0 && running_at < harm->first_at &&
+        q->objective_state.incidents.succeeded_at < now - age_ms / 2)
+        v->late_reason = LATE_NO_SUCCESS;
     if (v->late_reason == LATE_POSTPONED)
         v->message_id = q->objective_state.late_retries.postponed_id;
     if (v->late_reason == LATE_RETRYING || v->late_reason == LATE_FAILING)

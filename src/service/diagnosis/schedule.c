@@ -1,6 +1,7 @@
 /* Diagnoses one cause at a time in the background, and saves the cache. The intervals are in real time, also under a test clock. */
 #include "service/diagnosis/cache.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/comparison.h"
 #include "net/loop.h"
@@ -263,6 +264,18 @@ struct span diagnosis_trigger(struct service *s, uint64_t key, bool quotes_value
     if (stored == NULL)
         return (struct span){0};
     return quotes_values ? stored->trigger : stored->redacted_trigger;
+}
+
+bool diagnosis_blames_key(struct service *s, uint64_t key) {
+    const struct stored_diagnosis *stored =
+        diagnosis_cache_get(&s->diagnoses->cache, s->engine, key);
+    struct json *report = stored != NULL ? json_parse_stored(stored->report) : NULL;
+    const struct json *differences = member_array(report, "differences");
+    bool is_blamed = false;
+    for (size_t i = 0; i < json_count(differences); i++)
+        is_blamed |= span_equal_str(member_text(json_at(differences, i), "field"), "key");
+    json_free(report);
+    return is_blamed;
 }
 
 bool diagnosis_prepare(struct service *s, uint64_t key) {

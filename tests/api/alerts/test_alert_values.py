@@ -142,15 +142,16 @@ def test_a_field_name_hides_only_addresses_and_identifiers(serve, endpoint, name
     assert trigger.startswith("payload.to") and (name in trigger) == is_shown
 
 
-def test_a_trigger_by_key_offers_a_split_whose_parts_quote_no_key(serve, endpoint):
+@pytest.mark.parametrize("payload", ["x", '{"tenant": "KEY"}'], ids=["key", "key and payload"])
+def test_a_trigger_by_key_offers_a_split_whose_parts_quote_no_key(serve, endpoint, payload):
     client = serve()
     queue = client.queue("orders")
-    queue.batch([{"payload": "x", "key": ("acme", "bolt", "core", "dune")[i % 4]} for i in range(120)])
+    queue.batch([{"payload": payload.replace("KEY", key), "key": key} for key in ("acme", "bolt", "core", "dune") * 30])
     queue.settle([{"id": m["id"], **({"action": "fail", "permanent": True, **bug()} if m["key"] == "acme" else {"action": "succeed"})}
                   for m in queue.claim_many(120)])
     queue.put(alerts=[alert(endpoint, "json")])
     [cause] = take(endpoint)["causes"]
-    assert cause["trigger"].startswith("key ") and cause["trigger"].endswith(f"`nixie group {cause['key']} --split-by key`")
+    assert cause["trigger"].endswith(f"`nixie group {cause['key']} --split-by key`")
     client.change_group(cause["key"], split_by="key")
     eventually(lambda: [group["title"] for group in queue.groups()] == ["[key=acme] ValueError: boom"])
     advance(client, 3600)

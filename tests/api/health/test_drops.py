@@ -158,7 +158,7 @@ def test_the_drops_behind_a_hung_worker_have_their_own_page(start):
     site.send()
     site.claim()
     produce(site, 120)
-    assert ["has not finished message 1" in summary for summary in site.summaries()] == [True, False] and EXPIRED in site.summaries()[1]
+    assert ["has not finished message" in summary for summary in site.summaries()] == [True, False] and EXPIRED in site.summaries()[1]
 
 
 def test_a_backlog_that_expires_is_no_recovery(start):

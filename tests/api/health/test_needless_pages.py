@@ -52,7 +52,7 @@ def test_short_postponements_without_a_success_make_a_message_late(start, flags,
         postpone(site, 5 * MINUTE)
     assert site.restart() == "healthy"
     postpone(site, 5 * MINUTE)
-    assert site.summaries() == ["jobs: a message has been due for 1h00m (objective: 1h00m), and message 1 keeps being postponed"]
+    assert site.summaries() == ["jobs: message 1 keeps being postponed, and is late"]
     site.settle(site.claim(), [SUCCEED])
     assert site.wait(2) == "healthy" and site.at_pagerduty() == [False]
 

@@ -58,6 +58,73 @@ def test_absent_workers_page_again_and_recover_by_themselves(start):
     assert site.at_pagerduty() == [True, False]
 
 
+@pytest.mark.parametrize("pauses", [False, True], ids=["absence", "pause"])
+def test_a_short_stop_is_not_blamed_for_the_messages_of_a_known_error(start, pauses):
+    site = page_for_one_tenant(start)
+    for _ in range(3):
+        site.send()
+        assert not pauses or site.client.post("/queues/jobs/pause", {}).status == 200
+        site.wait(11 * MINUTE)
+        assert not pauses or site.client.post("/queues/jobs/resume", {}).status == 200
+        site.settle(site.claim(), [SUCCEED])
+        run(site, 50, [FAIL, SUCCEED])
+    assert site.at_pagerduty() == [True]
+
+
+def test_the_page_for_a_pause_hides_no_absent_workers(start):
+    site = Triage(start)
+    assert site.client.post("/queues/jobs/pause", {}).status == 200
+    for turn in range(12):
+        assert turn != 9 or site.client.post("/queues/jobs/resume", {}).status == 200
+        site.send()
+        site.wait(10 * MINUTE)
+    assert [summary.rpartition(", and ")[2] for summary in site.summaries()] == ["the queue is paused", "no worker asks for work"]
+
+
+@pytest.mark.parametrize("minutes, pages", [(20, 1), (50, 2)])
+def test_workers_that_leave_again_page_after_30_minutes_of_successes(start, minutes, pages):
+    site = Triage(start)
+    for turn in range(48):
+        site.send(2)
+        if 24 <= turn < 24 + minutes // 5:
+            site.settle(site.claim(), [SUCCEED])
+        site.wait(5 * MINUTE if turn < 24 + minutes // 5 else 10 * MINUTE)
+    assert site.at_pagerduty() == [True] * pages
+
+
+def test_a_backlog_behind_hung_jobs_does_not_ask_for_more_workers(start):
+    site = Triage(start)
+    site.send()
+    site.claim()
+    run(site, 70, [SUCCEED])
+    site.send()
+    site.wait(HOUR)
+    assert site.documents()[1]["summary"].endswith("the workers finish nothing. Next: check whether the workers hang or fail")
+
+
+@pytest.mark.parametrize("outcome", [FAIL, DIE], ids=["late", "dying"])
+def test_after_a_split_by_key_an_acknowledged_tenant_hides_no_other(start, outcome):
+    def work(minutes, *broken):
+        for _ in range(minutes // 10):
+            site.post("messages", [{"payload": "x", "key": key} for key in ("ann", "bob", "cy")])
+            messages = site.claim(3)
+            site.settle(messages, [outcome if m["key"] in broken else SUCCEED for m in messages])
+            site.wait(10 * MINUTE)
+
+    site = Triage(start, **SLOW_RETRIES)
+    site.send(key="ann", max_retries=1)
+    site.settle(site.claim(), [outcome])
+    work(180, "ann")
+    site.mark(split_by="key")
+    eventually(lambda: not any(cause.get("regrouping") for cause in site.queue.groups(all="yes")))
+    work(30, "ann")
+    site.acknowledge("key=ann", for_seconds=7 * DAY)
+    work(60, "ann")
+    assert site.at_pagerduty() == [True]
+    work(180, "ann", "bob")
+    assert site.at_pagerduty() == [True, True]
+
+
 def test_too_few_workers_page_again(start):
     site = page_for_one_tenant(start)
     site.send(100)
@@ -158,7 +225,7 @@ def test_short_postponements_make_a_message_late_after_a_day(start, delays, fini
     postpone(site, DAY - site.seconds)
     postpone(site, 6 * MINUTE)
     [page] = site.documents()
-    assert "message 1 keeps being postponed" in page["summary"] and page["summary"].endswith("`nixie show jobs 1`")
+    assert "message 1 keeps being postponed" in page["summary"] and "`nixie show jobs 1`" in page["summary"]
     for _ in range(5):
         postpone(site, 50 * MINUTE)
     assert site.at_pagerduty() == [True]
