@@ -175,7 +175,15 @@ static void add_page(struct news_search *s, const struct objective_incident *x) 
     }
 }
 
-/* Only a page's first incident is news. The chat gets the pages of an external queue anyway. */
+/* True for a page's first incident, and for the first of each further error. */
+static bool leads_subject(struct incident_list list, const struct objective_incident *x) {
+    for (const struct objective_incident *earlier = list.items; earlier < x; earlier++)
+        if (earlier->page == x->page && error_id_equal(incident_error(earlier), incident_error(x)))
+            return false;
+    return x->id == x->page || error_id_is_known(incident_error(x));
+}
+
+/* The chat gets the pages of an external queue anyway. */
 static void add_pages(struct news_search *s) {
     const struct watch *w = s->watch;
     if (watch_inherits(w, ALERT_OBJECTIVE) &&
@@ -183,7 +191,7 @@ static void add_pages(struct news_search *s) {
         return;
     const struct incident_list list = engine_incidents(s->engine, watch_name(w));
     for (const struct objective_incident *x = list.items; x < list.items + list.count; x++)
-        if (x->id == x->page && x->is_active && x->kind != INCIDENT_UNATTENDED &&
+        if (x->is_active && x->kind != INCIDENT_UNATTENDED && leads_subject(list, x) &&
             !has_reported(s, x->id))
             add_page(s, x);
 }

@@ -218,3 +218,13 @@ def test_the_alert_about_a_failing_worker_names_its_own_error(start, protect, ve
         site.wait(5)
     about_worker = [message for message in site.chat() if "fails far more often" in message]
     assert len(about_worker) == 1 and about_worker[0].startswith("DiskFull") and site.reason().endswith("DiskFull: it went wrong")
+
+
+def test_a_second_error_that_shares_the_page_is_reported(start):
+    site = chat_site(start)
+    for name in "KeyError", "CardError":
+        site.process([error(name)] * 30 + [SUCCEED] * 200)
+        site.wait(MINUTE)
+        site.wait(2)
+    assert len(site.documents()) == 1
+    assert [summary.partition(":")[0] for summary in site.chat()] == ["KeyError", "CardError"]
