@@ -78,7 +78,7 @@ bool cluster_url(const char *text, char **ret_brokers, char **ret_topic, struct 
 static bool check_properties(char *text, size_t n, struct trouble *t) {
     const struct file_text file = encoding_read(span_of(text, n));
     if (file.error != NULL)
-        return trouble_say(t, "%s", encoding_describe(file).text);
+        return trouble_say(t, "%s", encoding_describe(file).words);
     memmove(text, file.text.p, file.text.n + 1);
     char error[KAFKA_TROUBLE];
     return kafka_properties_check(text, error) ||

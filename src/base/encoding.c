@@ -27,7 +27,7 @@ struct file_text encoding_read(struct span bytes) {
 
 struct encoding_problem encoding_describe(struct file_text file) {
     struct encoding_problem problem;
-    snprintf(problem.text, sizeof problem.text, "line %zu %s", file.line, file.error);
+    snprintf(problem.words, sizeof problem.words, "line %zu %s", file.line, file.error);
     return problem;
 }
 

@@ -14,7 +14,7 @@ struct file_text {
 struct file_text encoding_read(struct span bytes);
 
 struct encoding_problem {
-    char text[80];
+    char words[80];
 };
 /* "line 3 is not UTF-8; ...", for a file with an error. */
 struct encoding_problem encoding_describe(struct file_text file);

@@ -91,7 +91,7 @@ char *secret_read(struct span name, struct secret_error *ret_error) {
     const struct file_text file = encoding_read(buf_span(&text));
     char *value = error == NULL && file.error == NULL ? normalize(file.text) : NULL;
     if (file.error != NULL)
-        snprintf(ret_error->reason, sizeof ret_error->reason, "%s", encoding_describe(file).text);
+        snprintf(ret_error->reason, sizeof ret_error->reason, "%s", encoding_describe(file).words);
     else
         snprintf(ret_error->reason, sizeof ret_error->reason, "%s",
                  error != NULL ? error : "the file is empty");

@@ -62,7 +62,7 @@ int input_read_text(const struct cli *cli, const char *path, size_t bytes_max, s
     if (file.error == NULL)
         return -1;
     cli_error(cli, "%s: %s", strcmp(path, "-") == 0 ? "standard input" : path,
-              encoding_describe(file).text);
+              encoding_describe(file).words);
     return CLI_FAILED;
 }
 

@@ -189,7 +189,7 @@ static const char *read_token(struct credential_fetch *f, int fd, struct span *r
         return strerror(errno);
     const struct file_text file = encoding_read(span_of(bytes, (size_t)n));
     if (file.error != NULL)
-        return credential_printf(f, "%s", encoding_describe(file).text);
+        return credential_printf(f, "%s", encoding_describe(file).words);
     *ret = encoding_trim(file.text);
     return ret->n == 0 ? "the file is empty" : NULL;
 }

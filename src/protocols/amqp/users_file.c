@@ -41,7 +41,7 @@ static bool read_file(const char *path, struct buf *text, struct trouble *troubl
         return refuse(trouble, "", span_str("file"), "too large");
     const struct file_text file = encoding_read(buf_span(text));
     buf_consume(text, text->n - file.text.n);
-    return ok && (file.error == NULL || trouble_say(trouble, "%s", encoding_describe(file).text));
+    return ok && (file.error == NULL || trouble_say(trouble, "%s", encoding_describe(file).words));
 }
 
 static bool add_permission(struct amqp_settings *t, const struct permission *p,
