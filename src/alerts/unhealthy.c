@@ -151,6 +151,18 @@ static bool has_reported(const struct news_search *s, uint64_t page) {
     return false;
 }
 
+/* An incident about several errors, such as one from an excess of release 0.8, may be what the part has reported. */
+static bool may_be_of_earlier_page(const struct news_search *s, const struct incident *part,
+                                   const struct objective_incident *page) {
+    const struct incident_list list = engine_incidents(s->engine, watch_name(s->watch));
+    for (const struct objective_incident *x = list.items; part->id != 0 && x < page; x++)
+        if (x->kind == INCIDENT_DYING && error_id_is_mixed(x->harm.error) &&
+            part->until <= x->harm.last_at &&
+            page->opened_at - x->harm.harmed_at >= INCIDENT_QUIET_MS)
+            return true;
+    return false;
+}
+
 /* A page is news, unless it is the first about harm that has been reported. An acknowledged cause pages only for new harm. */
 static void add_page(struct news_search *s, const struct objective_incident *x) {
     const struct incident_view v = engine_incident(s->engine, s->now, watch_name(s->watch), x);
@@ -163,7 +175,7 @@ static void add_page(struct news_search *s, const struct objective_incident *x) 
     struct incident *same = v.error.is_acknowledged ? NULL : find_part(s, part);
     if (part.cause == PART_STALL && v.late_reason != LATE_NO_WORKER && v.drops.since == 0)
         part.cause = part.errors.hashes[0] = PART_LATENESS;
-    if (same != NULL) {
+    if (same != NULL && !may_be_of_earlier_page(s, same, x)) {
         same->objective_id = x->id;
         s->has_lasted |= same->id == 0;
         s->watch->state.is_changed = true;

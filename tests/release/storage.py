@@ -119,9 +119,12 @@ def is_retired(name, old):
 
 
 def reworded(old, where):
-    """A late incident ends with its own messages, and the sentence about its end says so. The URL of a stored alert is not shown."""
+    """A late incident ends with its own messages, and the sentence about its end says so. The URL of a stored alert is not shown. An
+    acknowledged cause also pages for an outage, and its advice says so."""
     if where.startswith("./queues/nixie.alerts/") and where.endswith(".headers.url"):
         return "[masked]"
+    if where.endswith(".next_step"):
+        return old.replace("paged only for a surge ", "paged only for a surge or an outage ")
     return old.replace("no message has been due", "none of its messages has been due") if where.endswith(".ends_when") else old
 
 
