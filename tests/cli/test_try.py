@@ -9,7 +9,7 @@ import pytest
 import requests
 from clitools import Cli, wait_until
 from deadtools import bury
-from lib.server import NIXIE, environment
+from lib.server import NIXIE, WITHOUT_OBJECTIVES, environment
 from trytools import Trials
 
 LIBRARY_WORKER = """
@@ -147,7 +147,7 @@ def test_the_sample_obeys_the_filter_and_the_limit_and_covers_each_cause(cli, tr
 
 
 def test_a_read_token_suffices_and_stays_with_the_real_server_which_is_unchanged(start, tmp_path):
-    server = start("--token", "admin-secret", test_clock=False)
+    server = start("--token", "admin-secret", *WITHOUT_OBJECTIVES, test_clock=False)  # their figures change with the minute
     cli = Cli(f"http://127.0.0.1:{server.port}", tmp_path)
     cli.queue = "orders"
     api = requests.Session()
